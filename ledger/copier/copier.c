@@ -1,32 +1,16 @@
-/* Takes each ledger through the steps of each stage (steps.h). */
+/* Takes each ledger through its plan (steps.h), stage by stage. */
 #include "ledger/copier/copier.h"
 
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "ledger/copier/steps.h"
 
-static ledger_copier_step_fn *const steps[LEDGER_STEP_OVER] = {
-    [LEDGER_STEP_LOOK] = ledger_step_look,
-    [LEDGER_STEP_PROBE] = ledger_step_probe,
-    [LEDGER_STEP_INSPECT] = ledger_step_inspect,
-    [LEDGER_STEP_SURVEY] = ledger_step_survey,
-    [LEDGER_STEP_ORIGINALS] = ledger_step_originals,
-    [LEDGER_STEP_REHEARSE] = ledger_step_rehearse,
-    [LEDGER_STEP_CONFIRM] = ledger_step_confirm,
-    [LEDGER_STEP_LOOK_AGAIN] = ledger_step_look_again,
-    [LEDGER_STEP_PROBE_AGAIN] = ledger_step_probe_again,
-    [LEDGER_STEP_CLAIM] = ledger_step_claim,
-    [LEDGER_STEP_FENCE] = ledger_step_fence,
-    [LEDGER_STEP_ERASE] = ledger_step_erase,
-    [LEDGER_STEP_FIND_DRAFTS] = ledger_step_find_drafts,
-    [LEDGER_STEP_STAMP_DRAFTS] = ledger_step_stamp_drafts,
-    [LEDGER_STEP_ERASE_DRAFTS] = ledger_step_erase_drafts,
-    [LEDGER_STEP_ERASE_TERMS] = ledger_step_erase_terms,
-    [LEDGER_STEP_SAVE] = ledger_step_save,
-    [LEDGER_STEP_COMMIT] = ledger_step_commit,
-    [LEDGER_STEP_WRITE] = ledger_step_write,
-    [LEDGER_STEP_CHECK] = ledger_step_check,
-    [LEDGER_STEP_OPEN] = ledger_step_open,
+/* A copy goes on as a repair if it finds books. */
+static const struct ledger_plan_row *const plans[] = {
+    [LEDGER_TASK_PAUSE] = ledger_plan_pause,  [LEDGER_TASK_RESUME] = ledger_plan_resume,
+    [LEDGER_TASK_DROP] = ledger_plan_drop,    [LEDGER_TASK_DISCARD] = ledger_plan_discard,
+    [LEDGER_TASK_IMPORT] = ledger_plan_copy,  [LEDGER_TASK_LOAD] = ledger_plan_copy,
+    [LEDGER_TASK_RESTORE] = ledger_plan_copy, [LEDGER_TASK_GO_BACK] = ledger_plan_repair,
 };
 
 struct ledger_copier *ledger_copier_new(const struct ledger_copier_config *config) {
@@ -57,30 +41,56 @@ void ledger_copier_free(struct ledger_copier *copier) {
 void ledger_copier_add(struct ledger_copier *copier, struct slice ledger,
                        enum ledger_earlier earlier) {
     struct arena *arena = &copier->arena;
+    const struct ledger_plan_row *plan = plans[copier->link->config.task];
     ASSERT(ledger_name_is_valid(ledger) && copier->link->report.answers == 0);
     MEMORY_RESERVE(copier->jobs, copier->cap, copier->count + 1);
     copier->jobs[copier->count++] =
         (struct ledger_job){.claim = {copier->link, arena_copy(arena, ledger),
                                       ledger_span_of(arena, ledger_prefix(arena, ledger))},
-                            .earlier = earlier};
+                            .earlier = earlier,
+                            .plan = plan,
+                            .row = plan};
 }
 
 static bool has_passed(const struct ledger_job *job, unsigned stage) {
-    if (job->step == LEDGER_STEP_LOOK_AGAIN) return stage == LEDGER_STAGE_JUDGE;
-    if (job->step == LEDGER_STEP_OPEN)
-        return stage < (job->is_new_copy ? LEDGER_STAGE_OPEN : LEDGER_STAGE_WRITE);
-    return job->step == LEDGER_STEP_OVER;
+    const enum ledger_step step = job->row->step;
+    if (step == LEDGER_STEP_LOOK_AGAIN) return stage == LEDGER_STAGE_JUDGE;
+    if (step == LEDGER_STEP_OPEN)
+        return stage < (job->plan == ledger_plan_copy ? LEDGER_STAGE_OPEN : LEDGER_STAGE_WRITE);
+    return step == LEDGER_STEP_OVER;
+}
+
+static void take_exit(struct ledger_job *job, enum ledger_step step) {
+    ASSERT(job->row->exits & (1U << step));
+    if (job->plan == ledger_plan_copy && step == LEDGER_STEP_SURVEY)
+        job->plan = job->row = ledger_plan_repair;
+    do {
+        ASSERT(job->row->step != LEDGER_STEP_OVER);
+        job->row++;
+    } while (job->row->step != step);
+}
+
+static void move_on(struct ledger_job *job, enum ledger_step next) {
+    if (next == LEDGER_STEP_NEXT)
+        job->row++;
+    else
+        take_exit(job, next);
+    const enum ledger_step step = job->row->step;
+    if (step >= LEDGER_STEP_FENCE && step <= LEDGER_STEP_WRITE)
+        ASSERT_CMP(job->claim.version, >, 0); /* invariant 2 */
+    if (step >= LEDGER_STEP_ERASE && step <= LEDGER_STEP_WRITE)
+        ASSERT(!ledger_marker_leaves_whole(job->claim.written.kind)); /* invariant 4 */
 }
 
 /* True: the job has passed the present stage. */
 static bool advance(struct ledger_copier *copier, struct ledger_job *job) {
     copier->proof.ledger = job->claim.ledger;
     while (!has_passed(job, copier->stage)) {
-        const enum ledger_step next = steps[job->step](copier, job);
+        const enum ledger_step next = job->row->poll(copier, job);
         ASSERT(copier->stage > LEDGER_STAGE_JUDGE || !copier->link->report.has_begun);
-        if (next == job->step || copier->link->report.error) return false;
+        if (next == LEDGER_STEP_WAIT || copier->link->report.error) return false;
         ASSERT(router_pager_is_idle(&copier->link->pager));
-        job->step = next;
+        move_on(job, next);
         copier->is_step_begun = false;
         ledger_proof_clear(&copier->proof);
     }

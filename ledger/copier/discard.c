@@ -1,4 +1,4 @@
-/* The steps that delete drafts (drafts.h).
+/* The plan that deletes drafts (drafts.h).
  *
  * 1. An import changes the terms of every account that it names, and so does a seal. So a draft is
  *    as it was judged if its terms have the same versions.
@@ -15,6 +15,17 @@
 
 /* ---- judging ---- */
 
+/* A discard has no fence, so it cannot finish a pause. */
+static enum ledger_step look_to_discard(struct ledger_copier *copier, struct ledger_job *job) {
+    if (!ledger_job_look(job)) return LEDGER_STEP_WAIT;
+    const enum ledger_marker_kind found = job->claim.found.kind;
+    if (found == LEDGER_MARKER_LOAD && copier->link->config.account_count == 0)
+        return LEDGER_STEP_NEXT;
+    if (found == LEDGER_MARKER_PAUSING || (job->is_committed && found != LEDGER_MARKER_DISCARD))
+        return ledger_step_refuse_marker(copier, job);
+    return LEDGER_STEP_NEXT;
+}
+
 static enum ledger_step judge_drafts(struct ledger_copier *copier, struct ledger_job *job) {
     struct ledger_copier_report *report = &copier->link->report;
     ledger_drafts_choose(&copier->drafts, &copier->refusal);
@@ -25,14 +36,14 @@ static enum ledger_step judge_drafts(struct ledger_copier *copier, struct ledger
     }
     if (copier->refusal.len > 0) return ledger_step_give_up(copier, job);
     if (job->claim.version > 0) return LEDGER_STEP_ERASE_DRAFTS; /* invariant 5 */
-    if (job->is_committed) return LEDGER_STEP_LOOK_AGAIN;
+    if (job->is_committed) return LEDGER_STEP_NEXT;
     if (report->draft.accounts == 0) {
         if (job->claim.found.kind == LEDGER_MARKER_NONE) return LEDGER_STEP_CONFIRM;
         report->unchanged++;
         return LEDGER_STEP_OVER;
     }
     (void)ledger_proof_end(&copier->proof); /* the verdict is enough */
-    if (!copier->proof.is_unsound) return LEDGER_STEP_LOOK_AGAIN;
+    if (!copier->proof.is_unsound) return LEDGER_STEP_NEXT;
     return ledger_step_refuse(copier, job,
                               "the ledger %.*s is damaged (%s), so its drafts cannot be told from "
                               "the rest; first repair it with go-back or a restore",
@@ -40,7 +51,7 @@ static enum ledger_step judge_drafts(struct ledger_copier *copier, struct ledger
                               ledger_proof_finding(&copier->proof));
 }
 
-enum ledger_step ledger_step_find_drafts(struct ledger_copier *copier, struct ledger_job *job) {
+static enum ledger_step find_drafts(struct ledger_copier *copier, struct ledger_job *job) {
     const struct range_row *row;
     if (ledger_step_begins(copier)) {
         ASSERT_CMP(copier->count, ==, 1);
@@ -55,10 +66,24 @@ enum ledger_step ledger_step_find_drafts(struct ledger_copier *copier, struct le
         ledger_drafts_take(&copier->drafts, row);
         if (!job->is_committed) ledger_proof_take(&copier->proof, row);
     }
-    return job->step;
+    return LEDGER_STEP_WAIT;
 }
 
 /* ---- stamping ---- */
+
+static struct ledger_marker discard_marker(const struct ledger_job *job) {
+    return (struct ledger_marker){LEDGER_MARKER_DISCARD, job->claim.stamp,
+                                  .stays_paused = ledger_job_was_paused(job)};
+}
+
+static enum ledger_step claim_to_discard(struct ledger_copier *copier, struct ledger_job *job) {
+    const bool is_load = job->claim.found.kind == LEDGER_MARKER_LOAD;
+    const struct ledger_marker marker =
+        is_load ? discard_marker(job) : ledger_job_first_marker(job, LEDGER_MARKER_PREPARING);
+    if (!ledger_job_claim(job, marker, false)) return LEDGER_STEP_WAIT;
+    if (is_load) return LEDGER_STEP_NEXT;
+    return job->is_committed ? LEDGER_STEP_ERASE_DRAFTS : LEDGER_STEP_STAMP_DRAFTS;
+}
 
 static const struct ledger_draft_account *chosen_from(const struct ledger_draft_account *account) {
     while (account && !account->is_chosen)
@@ -73,7 +98,7 @@ static struct slice terms_key(struct ledger_drafts *drafts, struct slice account
     return ledger_key_encode(&drafts->scratch, &key);
 }
 
-enum ledger_step ledger_step_stamp_drafts(struct ledger_copier *copier, struct ledger_job *job) {
+static enum ledger_step stamp_drafts(struct ledger_copier *copier, struct ledger_job *job) {
     const struct range_row *row;
     if (ledger_step_begins(copier)) {
         ledger_step_open_rows(copier, job);
@@ -84,7 +109,7 @@ enum ledger_step ledger_step_stamp_drafts(struct ledger_copier *copier, struct l
         router_cursor_skip(&copier->cursor, key);
         if (!ledger_claim_make_room(&job->claim) ||
             !router_cursor_peek(&copier->cursor, &copier->link->pager, &row))
-            return job->step;
+            return LEDGER_STEP_WAIT;
         const int order = row ? slice_compare(row->key, key) : 1;
         if (order > 0 || (order == 0 && row->version != copier->next_draft->terms_version)) {
             ledger_claim_done(&job->claim); /* drops the stamps that are not written yet */
@@ -95,7 +120,11 @@ enum ledger_step ledger_step_stamp_drafts(struct ledger_copier *copier, struct l
         ledger_claim_stamp(&job->claim, row);
         copier->next_draft = chosen_from(copier->next_draft->next);
     }
-    return ledger_claim_flush(&job->claim) ? LEDGER_STEP_COMMIT : job->step;
+    return ledger_claim_flush(&job->claim) ? LEDGER_STEP_NEXT : LEDGER_STEP_WAIT;
+}
+
+static enum ledger_step commit_discard(struct ledger_copier *copier, struct ledger_job *job) {
+    return ledger_job_commit(job, discard_marker(job)) ? LEDGER_STEP_NEXT : LEDGER_STEP_WAIT;
 }
 
 /* ---- deleting ---- */
@@ -152,25 +181,40 @@ static void erase_if_drafted(struct ledger_copier *copier, struct ledger_claim *
         router_cursor_skip(&copier->cursor, ledger_span_of(&drafts->scratch, counter).end);
 }
 
-enum ledger_step ledger_step_erase_drafts(struct ledger_copier *copier, struct ledger_job *job) {
+static enum ledger_step erase_drafts(struct ledger_copier *copier, struct ledger_job *job) {
     struct ledger_claim *claim = &job->claim;
     const struct range_row *row;
-    ASSERT(job->is_committed);
     if (ledger_step_begins(copier)) ledger_step_open_rows(copier, job);
     while (ledger_claim_make_room(claim) &&
            router_cursor_peek(&copier->cursor, &copier->link->pager, &row)) {
-        if (!row) return ledger_claim_flush(claim) ? LEDGER_STEP_ERASE_TERMS : job->step;
+        if (!row) return ledger_claim_flush(claim) ? LEDGER_STEP_NEXT : LEDGER_STEP_WAIT;
         copier->cursor.taken++;
         erase_if_drafted(copier, claim, row);
     }
-    return job->step;
+    return LEDGER_STEP_WAIT;
 }
 
-enum ledger_step ledger_step_erase_terms(struct ledger_copier *copier, struct ledger_job *job) {
+static enum ledger_step erase_terms(struct ledger_copier *copier, struct ledger_job *job) {
     if (ledger_step_begins(copier)) copier->next_draft = chosen_from(copier->drafts.first);
     for (; copier->next_draft; copier->next_draft = chosen_from(copier->next_draft->next)) {
-        if (!ledger_claim_make_room(&job->claim)) return job->step;
+        if (!ledger_claim_make_room(&job->claim)) return LEDGER_STEP_WAIT;
         delete_row(&job->claim, terms_key(&copier->drafts, copier->next_draft->node.key));
     }
-    return ledger_claim_flush(&job->claim) ? LEDGER_STEP_OPEN : job->step;
+    return ledger_claim_flush(&job->claim) ? LEDGER_STEP_NEXT : LEDGER_STEP_WAIT;
 }
+
+const struct ledger_plan_row ledger_plan_discard[] = {
+    {LEDGER_STEP_LOOK, look_to_discard},
+    {LEDGER_STEP_FIND_DRAFTS, find_drafts, LEDGER_TO(CONFIRM) | LEDGER_TO(OVER)},
+    {LEDGER_STEP_LOOK_AGAIN, ledger_step_look_again},
+    {LEDGER_STEP_CLAIM, claim_to_discard, LEDGER_TO(STAMP_DRAFTS) | LEDGER_TO(ERASE_DRAFTS)},
+    {LEDGER_STEP_FIND_DRAFTS, find_drafts, LEDGER_TO(ERASE_DRAFTS)}, /* only of a load */
+    {LEDGER_STEP_STAMP_DRAFTS, stamp_drafts, LEDGER_TO(OPEN)},
+    {LEDGER_STEP_COMMIT, commit_discard},
+    {LEDGER_STEP_ERASE_DRAFTS, erase_drafts},
+    {LEDGER_STEP_ERASE_TERMS, erase_terms},
+    {LEDGER_STEP_OPEN, ledger_step_open, LEDGER_TO(OVER)},
+    /* It has no drafts. */
+    {LEDGER_STEP_CONFIRM, ledger_step_confirm, LEDGER_TO(OVER)},
+    {LEDGER_STEP_OVER},
+};

@@ -21,6 +21,11 @@ void ledger_proof_take(struct ledger_proof *proof, const struct range_row *row) 
     ledger_check_row(proof->check, row);
 }
 
+void ledger_proof_take_unwritten(struct ledger_proof *proof, struct slice key, struct slice value) {
+    const struct range_row row = {.key = key, .value = value, .version = INT64_MAX};
+    ledger_proof_take(proof, &row);
+}
+
 bool ledger_proof_end(struct ledger_proof *proof) {
     if (!proof->check) buf_assign(&proof->finding, SLICE_LITERAL("it has no accounts"));
     const bool has_ended = !proof->check || ledger_check_end_pass(proof->check);

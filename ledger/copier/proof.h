@@ -5,9 +5,6 @@
 
 #include "ledger/check/check.h"
 
-/* The version of a row that has yet to be written. */
-#define LEDGER_PROOF_UNWRITTEN ((uint64_t)INT64_MAX)
-
 /* Zeroed, but for the first two. It must not move. */
 struct ledger_proof {
     struct slice ledger;
@@ -18,6 +15,8 @@ struct ledger_proof {
 };
 
 void ledger_proof_take(struct ledger_proof *proof, const struct range_row *row);
+/* Of a row that has yet to be written. */
+void ledger_proof_take_unwritten(struct ledger_proof *proof, struct slice key, struct slice value);
 /* Sets `is_unsound`. False: it could name a finding if it took the same rows once more. */
 bool ledger_proof_end(struct ledger_proof *proof);
 const char *ledger_proof_finding(struct ledger_proof *proof);

@@ -1,20 +1,8 @@
-/* The state that the copier's steps share. Private to ledger/copier/.
+/* Plans, and the state that their steps share. Private to ledger/copier/.
  *
- * Each step is polled until it returns its successor. A bar divides the stages.
- *
- *   pause     LOOK PROBE                    | LOOK_AGAIN CLAIM FENCE OPEN
- *   resume    LOOK CHECK                    | OPEN
- *   drop      LOOK PROBE                    | LOOK_AGAIN CLAIM FENCE COMMIT ERASE OPEN
- *   discard   LOOK FIND_DRAFTS              | LOOK_AGAIN CLAIM STAMP_DRAFTS COMMIT ERASE_DRAFTS
- *                                             ERASE_TERMS OPEN
- *   new copy  LOOK INSPECT                  | LOOK_AGAIN PROBE_AGAIN CLAIM WRITE CHECK | OPEN
- *   repair    LOOK INSPECT SURVEY REHEARSE  | LOOK_AGAIN CLAIM FENCE SURVEY REHEARSE SAVE COMMIT
- *                                             WRITE CHECK OPEN
- *
- * ORIGINALS follows SURVEY if there are later reversals. CONFIRM ends a resume or a drop that finds
- * nothing to do. A repair that is refused between CLAIM and COMMIT goes to OPEN. The discard of a
- * half loaded ledger has FIND_DRAFTS in place of STAMP_DRAFTS and COMMIT. The drop of books that
- * are not whole needs no COMMIT. */
+ * A *plan* is the list of steps that a task takes for one ledger. A step is polled until it returns
+ * NEXT, or names one of the exits that its row allows. Exits only lead forward, and copier.c
+ * asserts each. The judging stage ends at LOOK_AGAIN or OPEN. */
 #ifndef FLOTILLA_LEDGER_COPIER_STEPS_H
 #define FLOTILLA_LEDGER_COPIER_STEPS_H
 
@@ -23,39 +11,61 @@
 #include "ledger/copier/proof.h"
 
 enum ledger_step {
-    LEDGER_STEP_LOOK,
-    LEDGER_STEP_PROBE,
-    LEDGER_STEP_INSPECT,
-    LEDGER_STEP_SURVEY,
-    LEDGER_STEP_ORIGINALS,
-    LEDGER_STEP_REHEARSE,
-    LEDGER_STEP_CONFIRM,
-    LEDGER_STEP_LOOK_AGAIN,
-    LEDGER_STEP_PROBE_AGAIN,
-    LEDGER_STEP_CLAIM,
-    LEDGER_STEP_FENCE,
-    LEDGER_STEP_ERASE,
-    LEDGER_STEP_FIND_DRAFTS,
+    /* ---- judging ---- */
+    LEDGER_STEP_LOOK,        /* reads the marker */
+    LEDGER_STEP_PROBE,       /* finds out whether the ledger has any rows */
+    LEDGER_STEP_INSPECT,     /* checks the source, unless the ledger has books */
+    LEDGER_STEP_SURVEY,      /* finds what is later than the source */
+    LEDGER_STEP_ORIGINALS,   /* reads the transfers on which later ones rest */
+    LEDGER_STEP_REHEARSE,    /* checks the rows that WRITE would leave */
+    LEDGER_STEP_FIND_DRAFTS, /* chooses the importing accounts */
+    LEDGER_STEP_CONFIRM,     /* proves that there is nothing to do */
+    /* ---- pausing ---- */
+    LEDGER_STEP_LOOK_AGAIN, /* the marker must be the one that was judged */
+    LEDGER_STEP_CLAIM,      /* writes the run's first marker */
+    LEDGER_STEP_FENCE,      /* stamps all terms, so that no call can write */
     LEDGER_STEP_STAMP_DRAFTS,
+    LEDGER_STEP_SAVE,
+    LEDGER_STEP_COMMIT, /* writes a marker which says that the books are not whole */
+    /* ---- changing the books ---- */
+    LEDGER_STEP_ERASE,
     LEDGER_STEP_ERASE_DRAFTS,
     LEDGER_STEP_ERASE_TERMS,
-    LEDGER_STEP_SAVE,
-    LEDGER_STEP_COMMIT,
     LEDGER_STEP_WRITE,
+    /* ---- opening ---- */
     LEDGER_STEP_CHECK,
-    LEDGER_STEP_OPEN,
+    LEDGER_STEP_OPEN, /* ends the run's claim */
     LEDGER_STEP_OVER,
+    /* ---- only as results ---- */
+    LEDGER_STEP_NEXT,
+    LEDGER_STEP_WAIT,
 };
+
+#define LEDGER_TO(step) (1U << LEDGER_STEP_##step)
+
+struct ledger_job;
+
+typedef enum ledger_step ledger_copier_step_fn(struct ledger_copier *copier,
+                                               struct ledger_job *job);
+
+/* A plan is an array of these, which ends with OVER. Any step may also fail the run. */
+struct ledger_plan_row {
+    enum ledger_step step;
+    ledger_copier_step_fn *poll;
+    unsigned exits; /* LEDGER_TO each step that may follow in place of the next row */
+};
+
+extern const struct ledger_plan_row ledger_plan_pause[], ledger_plan_resume[], ledger_plan_drop[],
+    ledger_plan_discard[], ledger_plan_copy[], ledger_plan_repair[];
 
 /* One ledger. */
 struct ledger_job {
     struct ledger_claim claim;
     enum ledger_earlier earlier;
-    enum ledger_step step;
+    const struct ledger_plan_row *plan, *row;
     uint64_t judged_version; /* of the marker that was judged; 0: there was none */
     uint64_t checksum;       /* of the source; 0 until it has been read */
     uint64_t fenced_at;      /* no call has written since; 0: no fence has met an account */
-    bool is_new_copy;        /* the ledger had no books when its copy began */
     bool is_committed;       /* its marker says that the books are not whole */
 };
 
@@ -80,14 +90,13 @@ struct ledger_copier {
     const struct ledger_draft_account *next_draft;
 };
 
-typedef enum ledger_step ledger_copier_step_fn(struct ledger_copier *copier,
-                                               struct ledger_job *job);
-
-/* ---- steps.c ---- */
+/* ---- steps.c: what all plans share ---- */
 
 bool ledger_step_begins(struct ledger_copier *copier); /* true at a step's first poll */
 /* Opens the cursor on all rows but the marker. */
 void ledger_step_open_rows(struct ledger_copier *copier, const struct ledger_job *job);
+void ledger_step_open_accounts(struct ledger_copier *copier, const struct ledger_job *job,
+                               uint32_t page_rows);
 /* These end the run with `refusal`, to which all but the first add. They return the next step. */
 enum ledger_step ledger_step_give_up(struct ledger_copier *copier, const struct ledger_job *job);
 enum ledger_step ledger_step_refuse(struct ledger_copier *copier, const struct ledger_job *job,
@@ -97,24 +106,32 @@ enum ledger_step ledger_step_refuse_marker(struct ledger_copier *copier,
 enum ledger_step ledger_step_refuse_as_changed(struct ledger_copier *copier,
                                                const struct ledger_job *job);
 void ledger_step_tell_damage(struct ledger_copier *copier, const struct ledger_job *job);
-ledger_copier_step_fn ledger_step_look, ledger_step_probe, ledger_step_confirm,
-    ledger_step_look_again, ledger_step_probe_again, ledger_step_claim, ledger_step_fence,
-    ledger_step_erase, ledger_step_save, ledger_step_commit, ledger_step_check, ledger_step_open;
+bool ledger_job_was_paused(const struct ledger_job *job); /* by an operator, when it was found */
 
-/* A copy into an empty ledger, whose source is known. */
-static inline bool ledger_marker_is_of_new_copy(const struct ledger_marker *marker) {
-    return marker->kind == LEDGER_MARKER_IMPORT || marker->kind == LEDGER_MARKER_LOAD ||
-           (marker->kind == LEDGER_MARKER_RESTORE && marker->source != 0);
-}
+/* Parts of steps. They are polled, as in link.h. */
+bool ledger_job_look(struct ledger_job *job);
+/* With `is_bare`, no account may have changed since the last look. */
+bool ledger_job_claim(struct ledger_job *job, struct ledger_marker marker, bool is_bare);
+bool ledger_job_commit(struct ledger_job *job, struct ledger_marker marker);
+/* A marker of that kind, unless the ledger was found paused or not whole. Then it is that one. */
+struct ledger_marker ledger_job_first_marker(const struct ledger_job *job,
+                                             enum ledger_marker_kind kind);
+/* Ends the run's claim, and then the run, if that has a refusal. */
+enum ledger_step ledger_step_release(struct ledger_copier *copier, struct ledger_job *job,
+                                     enum ledger_marker_kind kind);
+/* Checks the stored rows. If they are unsound without consent, the refusal ends with the advice. */
+enum ledger_step ledger_step_check(struct ledger_copier *copier, struct ledger_job *job,
+                                   const char *advice);
 
-/* ---- discard.c ---- */
+ledger_copier_step_fn ledger_step_confirm, ledger_step_look_again, ledger_step_fence,
+    ledger_step_open;
 
-ledger_copier_step_fn ledger_step_find_drafts, ledger_step_stamp_drafts, ledger_step_erase_drafts,
-    ledger_step_erase_terms;
+/* ---- source.c: what copies and repairs share ---- */
 
-/* ---- passes.c: the steps that read the source ---- */
-
-ledger_copier_step_fn ledger_step_inspect, ledger_step_survey, ledger_step_originals,
-    ledger_step_rehearse, ledger_step_write;
+void ledger_source_begin_walk(struct ledger_copier *copier, const struct ledger_job *job);
+/* After each walk. NULL: nothing is wrong. */
+const char *ledger_source_fault(const struct ledger_copier *copier, struct ledger_job *job);
+enum ledger_step ledger_source_refuse(struct ledger_copier *copier, struct ledger_job *job);
+ledger_copier_step_fn ledger_step_look_for_source, ledger_step_write, ledger_step_check_written;
 
 #endif

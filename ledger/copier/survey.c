@@ -1,3 +1,21 @@
+/* Finds the later facts in one walk over the source's rows and the ledger's. For example, the
+ * source is of 14:04. Then a raw write sets Ada's balance, she pays `order-2`, and is frozen:
+ *
+ *   row                    source   ledger    what the survey learns
+ *   a:ada/                 open     frozen    both terms
+ *   a:ada/available        50       989       the source's sum; the present one counts for nothing
+ *     its entry of 14:06   -        -10       the place of `order-2` in her statement
+ *   a:ada/changes/14:07    -        freeze    a later change, which explains the present terms
+ *   t:order-1/             done     done      a shared transfer
+ *   t:order-2/             -        done      a later record, which joins the overlay
+ *
+ * rebook.c then books `order-2` on top of the 50. Had its record been deleted, the entry alone
+ * would tell of it, and losses.c would name it.
+ *
+ * The order of the keys matters. An account's terms come before its journals and changes, entries
+ * run from the newest to the oldest, all accounts come before the decisions and transfers, and a
+ * record comes just before its end. Any present row may be forged, so one that cannot be read is
+ * passed over. */
 #include "ledger/copier/survey.h"
 
 #include "base/memory.h"
@@ -82,6 +100,7 @@ static void take_terms(struct ledger_survey *survey, struct ledger_surveyed_acco
     survey->lacking_rows += !pair->present;
 }
 
+/* Takes only what the change has set, unless the account is new. */
 static void apply_change(struct ledger_terms *terms, const struct ledger_change_record *change) {
     if (terms->state == 0) *terms = change->terms;
     if (change->what & LEDGER_CHANGED_STATE) terms->state = change->terms.state;
@@ -92,6 +111,8 @@ static void apply_change(struct ledger_terms *terms, const struct ledger_change_
     }
 }
 
+/* A line of an account's history. The source's terms include the source's lines, so only later
+ * lines are applied. A second opening means that the account was deleted in between. */
 static void take_change(struct ledger_survey *survey, struct ledger_surveyed_account *account,
                         const struct ledger_pair *pair) {
     const struct range_row *row = pair->present;
@@ -126,6 +147,7 @@ static void take_change(struct ledger_survey *survey, struct ledger_surveyed_acc
                      hash);
 }
 
+/* A decision that has outlived its line of the history tells of a lost change. */
 static void take_decision(struct ledger_survey *survey, const struct ledger_pair *pair) {
     struct ledger_decision decision;
     survey->lacking_rows += !pair->present;
@@ -134,6 +156,7 @@ static void take_decision(struct ledger_survey *survey, const struct ledger_pair
         add_account(survey, decision.subject)->has_lost_change = true;
 }
 
+/* Whether the user's present data is newer than the source's, and so stays. */
 static bool keeps_data(const struct ledger_survey *survey,
                        const struct ledger_surveyed_account *account,
                        const struct ledger_pair *pair) {
@@ -171,6 +194,7 @@ void ledger_survey_explain(struct ledger_surveyed_account *account, uint64_t ver
     account->knows_last_archived |= version == account->archived.name.version;
 }
 
+/* Follows imported entries back in time, for as long as each sum leads to the next. */
 static void follow_returned(struct ledger_returned *returned, const struct ledger_pair *pair) {
     struct txn_journal_entry entry;
     if (returned->state != LEDGER_RETURNED_PART || !pair->present) return;
@@ -183,6 +207,7 @@ static void follow_returned(struct ledger_returned *returned, const struct ledge
     if (returned->sum == 0 && entry.previous == 0) returned->state = LEDGER_RETURNED_ALL;
 }
 
+/* The source has archived its older entries, which the ledger may have got back since. */
 static void take_source_opening(struct ledger_returned *returned, const struct ledger_pair *pair) {
     struct txn_journal_entry entry;
     if (!txn_journal_value_decode(pair->wanted->value, &entry) ||
@@ -195,6 +220,8 @@ static void take_source_opening(struct ledger_returned *returned, const struct l
     follow_returned(returned, pair);
 }
 
+/* An entry is no fact, but keeps the order of later transfers, and tells of those whose records are
+ * gone. An opening entry above all of the source's stands for later movements too. */
 static void take_later_entry(struct ledger_survey *survey, struct ledger_surveyed_account *account,
                              const struct ledger_pair *pair) {
     struct txn_journal_entry entry;
@@ -214,6 +241,7 @@ static void take_later_entry(struct ledger_survey *survey, struct ledger_surveye
     movement->version = max_u64(movement->version, pair->name.version);
 }
 
+/* The source's counter and newest entry are the head on which later movements are booked. */
 static void take_journal_row(struct ledger_survey *survey, struct ledger_surveyed_account *account,
                              const struct ledger_pair *pair) {
     const bool is_available = pair->key.row == LEDGER_ROW_AVAILABLE;
@@ -272,6 +300,7 @@ static void take_source_record(struct ledger_survey *survey, const struct ledger
         add_transfer(survey, present.id)->was_reused = true;
 }
 
+/* Notes the movement in its accounts, since a later opening entry may include it. */
 static void leave_out_movement(const struct ledger_survey *survey,
                                const struct ledger_record *record, enum ledger_kind kind,
                                uint64_t version) {
@@ -296,6 +325,7 @@ static void drop_record(struct ledger_survey *survey, struct ledger_later *later
     leave_out_movement(survey, record, record->kind, record->version);
 }
 
+/* Keeps the steps in the order of their versions. */
 static void add_step(struct ledger_later *pending, struct ledger_later *step) {
     struct ledger_later **place = &pending->steps;
     while (*place && (*place)->record.version < step->record.version)
@@ -304,6 +334,8 @@ static void add_step(struct ledger_later *pending, struct ledger_later *step) {
     *place = step;
 }
 
+/* A record that the source lacks. One that was done is booked again, unless it is left out.
+ * merge.c keeps the declines. */
 static void take_later_record(struct ledger_survey *survey, const struct ledger_pair *pair) {
     struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
     struct ledger_record record;
@@ -386,6 +418,7 @@ static bool is_still_open(struct slice value) {
     return ledger_end_decode(value, 0, &end) && end.kind == LEDGER_PENDING;
 }
 
+/* An ending in the source stands. Otherwise a present row that differs is later. */
 static void take_end(struct ledger_survey *survey, const struct ledger_pair *pair) {
     struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
     survey->lacking_rows += !pair->present;

@@ -100,7 +100,7 @@ struct ledger_survey {
     uint64_t later_transfers, later_changes, left_out;
     bool needs_originals;   /* of reversals or steps, and so the source's rows once more */
     bool has_accounts;      /* at present */
-    bool has_other_history; /* it has begun anew, or is another ledger; set by passes.c */
+    bool has_other_history; /* it has begun anew, or is another ledger; set by repair.c */
     struct buf last_hash, last_record; /* of the source */
 };
 

@@ -1,0 +1,154 @@
+/* The plans that pause, resume and drop a ledger. */
+#include <inttypes.h>
+
+#include "ledger/copier/steps.h"
+
+/* False: not yet. */
+static bool probe(struct ledger_copier *copier, const struct ledger_job *job, bool *ret_has_rows) {
+    const struct range_row *row;
+    if (ledger_step_begins(copier))
+        router_cursor_open(&copier->cursor, job->claim.span.start, job->claim.span.end,
+                           RANGE_AT_NOW, 1);
+    if (!router_cursor_peek(&copier->cursor, &copier->link->pager, &row)) return false;
+    *ret_has_rows = row != NULL;
+    return true;
+}
+
+/* ---- pause ---- */
+
+static enum ledger_step look_to_pause(struct ledger_copier *copier, struct ledger_job *job) {
+    if (!ledger_job_look(job)) return LEDGER_STEP_WAIT;
+    if (job->is_committed) return ledger_step_refuse_marker(copier, job);
+    return job->claim.found.kind == LEDGER_MARKER_NONE ? LEDGER_STEP_NEXT : LEDGER_STEP_LOOK_AGAIN;
+}
+
+static enum ledger_step probe_to_pause(struct ledger_copier *copier, struct ledger_job *job) {
+    bool has_rows;
+    if (!probe(copier, job, &has_rows)) return LEDGER_STEP_WAIT;
+    if (has_rows || copier->link->config.may_be_empty) return LEDGER_STEP_NEXT;
+    return ledger_step_refuse(copier, job,
+                              "there is no ledger %.*s; if it was deleted, keep programs from "
+                              "beginning it anew with --deleted",
+                              LEDGER_SLICE(job->claim.ledger));
+}
+
+static enum ledger_step claim_to_pause(struct ledger_copier *copier, struct ledger_job *job) {
+    const struct ledger_marker marker = ledger_job_first_marker(job, LEDGER_MARKER_PAUSING);
+    if (!ledger_job_claim(job, marker, false)) return LEDGER_STEP_WAIT;
+    if (marker.kind != LEDGER_MARKER_PAUSED) return LEDGER_STEP_NEXT;
+    copier->link->report.unchanged++;
+    return LEDGER_STEP_OVER;
+}
+
+static enum ledger_step leave_paused(struct ledger_copier *copier, struct ledger_job *job) {
+    return ledger_step_release(copier, job, LEDGER_MARKER_PAUSED);
+}
+
+const struct ledger_plan_row ledger_plan_pause[] = {
+    {LEDGER_STEP_LOOK, look_to_pause, LEDGER_TO(LOOK_AGAIN)},
+    {LEDGER_STEP_PROBE, probe_to_pause},
+    {LEDGER_STEP_LOOK_AGAIN, ledger_step_look_again},
+    {LEDGER_STEP_CLAIM, claim_to_pause, LEDGER_TO(OVER)},
+    {LEDGER_STEP_FENCE, ledger_step_fence},
+    {LEDGER_STEP_OPEN, leave_paused, LEDGER_TO(OVER)},
+    {LEDGER_STEP_OVER},
+};
+
+/* ---- resume ---- */
+
+static enum ledger_step look_to_resume(struct ledger_copier *copier, struct ledger_job *job) {
+    if (!ledger_job_look(job)) return LEDGER_STEP_WAIT;
+    const enum ledger_marker_kind found = job->claim.found.kind;
+    if (found == LEDGER_MARKER_NONE) return LEDGER_STEP_PROBE;
+    if (job->is_committed && found != LEDGER_MARKER_UNKNOWN)
+        return ledger_step_refuse_marker(copier, job);
+    return copier->link->config.accepts_damage ? LEDGER_STEP_OPEN : LEDGER_STEP_NEXT;
+}
+
+static enum ledger_step check_to_resume(struct ledger_copier *copier, struct ledger_job *job) {
+    return ledger_step_check(
+        copier, job,
+        "repair it with go-back or a restore, or open it as it is with --accept-damage");
+}
+
+/* A resume claims nothing. It deletes the marker that it has judged. */
+static enum ledger_step open_to_resume(struct ledger_copier *copier, struct ledger_job *job) {
+    job->claim.version = job->judged_version;
+    return ledger_step_release(copier, job, LEDGER_MARKER_NONE);
+}
+
+static enum ledger_step probe_to_resume(struct ledger_copier *copier, struct ledger_job *job) {
+    bool has_rows;
+    if (!probe(copier, job, &has_rows)) return LEDGER_STEP_WAIT;
+    if (has_rows) return LEDGER_STEP_NEXT;
+    return ledger_step_refuse(copier, job, "there is no ledger %.*s",
+                              LEDGER_SLICE(job->claim.ledger));
+}
+
+const struct ledger_plan_row ledger_plan_resume[] = {
+    {LEDGER_STEP_LOOK, look_to_resume, LEDGER_TO(OPEN) | LEDGER_TO(PROBE)},
+    {LEDGER_STEP_CHECK, check_to_resume},
+    {LEDGER_STEP_OPEN, open_to_resume, LEDGER_TO(OVER)},
+    /* It is not paused. */
+    {LEDGER_STEP_PROBE, probe_to_resume},
+    {LEDGER_STEP_CONFIRM, ledger_step_confirm, LEDGER_TO(OVER)},
+    {LEDGER_STEP_OVER},
+};
+
+/* ---- drop ---- */
+
+static enum ledger_step look_to_drop(struct ledger_copier *copier, struct ledger_job *job) {
+    if (!ledger_job_look(job)) return LEDGER_STEP_WAIT;
+    return job->claim.found.kind == LEDGER_MARKER_NONE ? LEDGER_STEP_NEXT : LEDGER_STEP_LOOK_AGAIN;
+}
+
+static enum ledger_step probe_to_drop(struct ledger_copier *copier, struct ledger_job *job) {
+    bool has_rows;
+    if (!probe(copier, job, &has_rows)) return LEDGER_STEP_WAIT;
+    return has_rows ? LEDGER_STEP_NEXT : LEDGER_STEP_CONFIRM;
+}
+
+static struct ledger_marker drop_marker(const struct ledger_job *job) {
+    if (job->claim.found.kind == LEDGER_MARKER_DROP) return job->claim.found;
+    return (struct ledger_marker){LEDGER_MARKER_DROP, .moment = job->fenced_at};
+}
+
+static enum ledger_step claim_to_drop(struct ledger_copier *copier, struct ledger_job *job) {
+    const struct ledger_marker marker =
+        job->is_committed ? drop_marker(job) : ledger_job_first_marker(job, LEDGER_MARKER_PAUSING);
+    return ledger_job_claim(job, marker, false) ? LEDGER_STEP_NEXT : LEDGER_STEP_WAIT;
+}
+
+/* Books that were not whole have got the drop's marker with the claim. */
+static enum ledger_step commit_drop(struct ledger_copier *copier, struct ledger_job *job) {
+    if (job->is_committed) return LEDGER_STEP_NEXT;
+    return ledger_job_commit(job, drop_marker(job)) ? LEDGER_STEP_NEXT : LEDGER_STEP_WAIT;
+}
+
+static enum ledger_step erase(struct ledger_copier *copier, struct ledger_job *job) {
+    if (ledger_step_begins(copier)) {
+        const uint64_t moment = job->claim.written.moment;
+        if (moment > 0)
+            ledger_link_note(copier->link, "the version before the deletion is %" PRIu64, moment);
+        ledger_step_open_rows(copier, job);
+    }
+    return ledger_claim_erase(&job->claim, &copier->cursor) ? LEDGER_STEP_NEXT : LEDGER_STEP_WAIT;
+}
+
+static enum ledger_step end_drop(struct ledger_copier *copier, struct ledger_job *job) {
+    return ledger_step_release(copier, job, LEDGER_MARKER_NONE);
+}
+
+const struct ledger_plan_row ledger_plan_drop[] = {
+    {LEDGER_STEP_LOOK, look_to_drop, LEDGER_TO(LOOK_AGAIN)},
+    {LEDGER_STEP_PROBE, probe_to_drop, LEDGER_TO(CONFIRM)},
+    {LEDGER_STEP_LOOK_AGAIN, ledger_step_look_again},
+    {LEDGER_STEP_CLAIM, claim_to_drop},
+    {LEDGER_STEP_FENCE, ledger_step_fence},
+    {LEDGER_STEP_COMMIT, commit_drop},
+    {LEDGER_STEP_ERASE, erase},
+    {LEDGER_STEP_OPEN, end_drop, LEDGER_TO(OVER)},
+    /* It has no rows. */
+    {LEDGER_STEP_CONFIRM, ledger_step_confirm, LEDGER_TO(OVER)},
+    {LEDGER_STEP_OVER},
+};

@@ -1,0 +1,95 @@
+/* The steps that copies and repairs share. Each pass over the source is a walk and a verdict. */
+#include "ledger/copier/steps.h"
+
+void ledger_source_begin_walk(struct ledger_copier *copier, const struct ledger_job *job) {
+    ledger_step_open_rows(copier, job);
+    buf_clear(&copier->merge.counter);
+    ledger_walk_begin(&copier->walk, &job->claim, &copier->cursor, copier->survey.overlay);
+}
+
+const char *ledger_source_fault(const struct ledger_copier *copier, struct ledger_job *job) {
+    const struct ledger_walk *walk = &copier->walk;
+    if (job->checksum == 0) job->checksum = walk->checksum;
+    if (walk->checksum != job->checksum) return "has changed while it was read";
+    if (walk->rows == 0 && copier->link->config.task == LEDGER_TASK_RESTORE)
+        return "has no rows at that moment; choose another with --at";
+    if (walk->rows == 0) return "has no rows at that moment; choose another";
+    if (walk->newest_moment > job->claim.found_at) return "is ahead of this cluster's clock";
+    return NULL;
+}
+
+enum ledger_step ledger_source_refuse(struct ledger_copier *copier, struct ledger_job *job) {
+    return ledger_step_refuse(copier, job, "the source of the ledger %.*s %s",
+                              LEDGER_SLICE(job->claim.ledger), ledger_source_fault(copier, job));
+}
+
+/* ---- judging ---- */
+
+/* A copy into an empty ledger, whose source is known. */
+static bool is_of_new_copy(const struct ledger_marker *marker) {
+    return marker->kind == LEDGER_MARKER_IMPORT || marker->kind == LEDGER_MARKER_LOAD ||
+           (marker->kind == LEDGER_MARKER_RESTORE && marker->source != 0);
+}
+
+enum ledger_step ledger_step_look_for_source(struct ledger_copier *copier, struct ledger_job *job) {
+    const struct ledger_copier_config *config = &copier->link->config;
+    const struct ledger_marker *found = &job->claim.found;
+    const bool goes_back = config->task == LEDGER_TASK_GO_BACK;
+    if (!ledger_job_look(job)) return LEDGER_STEP_WAIT;
+    if (found->kind == LEDGER_MARKER_RESTORE || found->kind == LEDGER_MARKER_REPAIR)
+        copier->link->report.begun_moment = found->moment;
+    if (is_of_new_copy(found))
+        return goes_back ? ledger_step_refuse_marker(copier, job) : LEDGER_STEP_INSPECT;
+    if (job->earlier == LEDGER_EARLIER_WRITTEN) return LEDGER_STEP_OVER;
+    if (ledger_marker_leaves_whole(found->kind))
+        return goes_back ? LEDGER_STEP_SURVEY : LEDGER_STEP_INSPECT;
+    if (found->kind == LEDGER_MARKER_DROP || found->kind == LEDGER_MARKER_DISCARD ||
+        !config->may_repair)
+        return ledger_step_refuse_marker(copier, job);
+    return LEDGER_STEP_SURVEY;
+}
+
+/* ---- writing ---- */
+
+static void write_pair(struct ledger_copier *copier, struct ledger_claim *claim,
+                       const struct ledger_pair *pair) {
+    struct ledger_copier_report *report = &copier->link->report;
+    const struct ledger_fate fate = ledger_merge_take(&copier->merge, pair);
+    if (fate.kind == LEDGER_FATE_WRITTEN) {
+        ledger_claim_add(claim,
+                         (struct txn_op){TXN_OP_PUT, .key = pair->bytes, .value = fate.value});
+        report->rows_written++;
+    } else if (fate.kind == LEDGER_FATE_KEPT) {
+        report->rows_kept++;
+    } else if (pair->present) {
+        ledger_claim_add(claim, (struct txn_op){TXN_OP_DELETE, .key = pair->bytes});
+        report->rows_deleted++;
+    }
+}
+
+enum ledger_step ledger_step_write(struct ledger_copier *copier, struct ledger_job *job) {
+    struct ledger_pair pair;
+    enum ledger_read read = LEDGER_READ_WAIT;
+    const bool is_new_copy = job->plan == ledger_plan_copy;
+    ASSERT(is_new_copy == !copier->survey.claim);
+    if (ledger_step_begins(copier)) ledger_source_begin_walk(copier, job);
+    while (ledger_claim_make_room(&job->claim) && ledger_claim_renew(&job->claim) &&
+           (read = ledger_walk_next(&copier->walk, &pair)) == LEDGER_READ_ROW)
+        write_pair(copier, &job->claim, &pair);
+    if (read != LEDGER_READ_END || !ledger_claim_flush(&job->claim)) return LEDGER_STEP_WAIT;
+    if (ledger_source_fault(copier, job)) return ledger_source_refuse(copier, job);
+    if (copier->link->config.task >= LEDGER_TASK_RESTORE &&
+        (is_new_copy || copier->survey.lacking_transfers > 0))
+        ledger_link_note(
+            copier->link,
+            "the ledger %.*s gets its transfers up to that moment. Any later ones "
+            "that have left no row here are lost, and a repeat would book them anew. "
+            "Data that was redacted since may be back; redact those accounts once more",
+            LEDGER_SLICE(job->claim.ledger));
+    return LEDGER_STEP_NEXT;
+}
+
+enum ledger_step ledger_step_check_written(struct ledger_copier *copier, struct ledger_job *job) {
+    return ledger_step_check(copier, job,
+                             "something else has written to it meanwhile, so run it again");
+}
