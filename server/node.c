@@ -20,8 +20,10 @@
 #include "console/data.h"
 #include "console/leases.h"
 #include "leases/reaper.h"
+#include "ledger/rows/keys.h"
 #include "placement/forgotten.h"
 #include "program/signals.h"
+#include "range/deadlines.h"
 #include "range/drain.h"
 #include "range/limits.h"
 #include "range/metrics.h"
@@ -265,8 +267,11 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .compare_bytes_per_s = options->compare_bytes_per_s,
         .seed = prng_seed_from_system(),
     };
-    return range_store_open(&config, process->daemon.engine, rpc_node_transport(process->node),
-                            &process->oracle, clock_system(), error, &process->store);
+    const enum status status =
+        range_store_open(&config, process->daemon.engine, rpc_node_transport(process->node),
+                         &process->oracle, clock_system(), error, &process->store);
+    if (status == STATUS_OK) range_deadlines_set_filter(process->store, ledger_deadlines_of_key);
+    return status;
 }
 
 static void start_workers(struct node_process *process) {

@@ -168,6 +168,16 @@ bool ledger_of_key(struct slice key, struct slice *ret_ledger) {
     return key.len > 0 && ledger_name_is_valid(*ret_ledger);
 }
 
+struct slice ledger_deadlines_of_key(struct slice key) {
+    if (!slice_has_prefix(key, SLICE_LITERAL(ACCESS_LEDGER_PREFIX))) return SLICE_EMPTY;
+    const uint8_t *slash = memchr(key.data, '/', key.len);
+    if (!slash) return SLICE_EMPTY;
+    const size_t prefix_len = (size_t)(slash + 1 - key.data);
+    const struct slice section = slice_from_text(layouts[LEDGER_ROW_DEADLINE].section);
+    if (!slice_has_prefix(slice_make(slash + 1, key.len - prefix_len), section)) return SLICE_EMPTY;
+    return slice_make(key.data, prefix_len + section.len);
+}
+
 /* Takes the parts that a key of `key->row` would have. The caller compares the whole. */
 static bool take_parts(struct arena *arena, struct slice rest, struct ledger_key *key) {
     uint64_t leg = 0;

@@ -1,6 +1,5 @@
 #include "range/deadlines.h"
 
-#include "base/access/access.h"
 #include "base/memory.h"
 #include "base/mutex.h"
 #include "base/numbers.h"
@@ -10,7 +9,7 @@
 #define KEY_BYTES_MAX 160U
 
 struct notice {
-    struct bytesmap_node node; /* by range id ‖ the ledger's prefix */
+    struct bytesmap_node node; /* by range id ‖ the section's prefix */
     struct notice *next;
     struct range_deadline_notice told;
     uint8_t first_key[KEY_BYTES_MAX];
@@ -18,43 +17,38 @@ struct notice {
 
 struct notices {
     struct arena arena;
-    struct bytesmap by_ledger;
+    struct bytesmap by_section;
     struct notice *first;
     bool has_lost;
 };
 
 struct range_deadlines {
+    range_deadline_filter_fn *filter; /* NULL: none */
     pthread_mutex_t lock; /* of all below */
     struct notices notices;
     struct buf name;
 };
 
-/* Empty: the key lies among no ledger's deadlines. */
-static struct slice ledger_prefix_of(struct slice key) {
-    if (key.len > KEY_BYTES_MAX || !slice_has_prefix(key, SLICE_LITERAL(ACCESS_LEDGER_PREFIX)))
-        return SLICE_EMPTY;
-    const uint8_t *slash = memchr(key.data, '/', key.len);
-    if (!slash) return SLICE_EMPTY;
-    const struct slice prefix = slice_make(key.data, (size_t)(slash + 1 - key.data));
-    const struct slice rest = slice_make(slash + 1, key.len - prefix.len);
-    return slice_has_prefix(rest, SLICE_LITERAL(RANGE_DEADLINES_SECTION)) ? prefix : SLICE_EMPTY;
+void range_deadlines_set_filter(struct range_store *store, range_deadline_filter_fn *filter) {
+    store->deadlines->filter = filter;
 }
 
 /* NULL: there is no room. */
 static struct notice *find_or_add(struct notices *notices, struct slice name) {
-    struct bytesmap_node *node = bytesmap_get(&notices->by_ledger, name);
+    struct bytesmap_node *node = bytesmap_get(&notices->by_section, name);
     if (node) return CONTAINER_OF(node, struct notice, node);
-    if (notices->by_ledger.count == RANGE_DEADLINE_NOTICES_MAX) return NULL;
+    if (notices->by_section.count == RANGE_DEADLINE_NOTICES_MAX) return NULL;
     struct notice *notice = arena_alloc(&notices->arena, sizeof(*notice));
     *notice = (struct notice){.next = notices->first};
     notices->first = notice;
-    bytesmap_put(&notices->by_ledger, &notice->node, arena_copy(&notices->arena, name));
+    bytesmap_put(&notices->by_section, &notice->node, arena_copy(&notices->arena, name));
     return notice;
 }
 
 void range_deadlines_note(struct range_deadlines *deadlines, uint64_t range_id, struct slice key,
                           uint64_t commit_ts) {
-    const struct slice prefix = ledger_prefix_of(key);
+    if (!deadlines->filter || key.len > KEY_BYTES_MAX) return;
+    const struct slice prefix = deadlines->filter(key);
     if (prefix.len == 0) return;
     mutex_lock(&deadlines->lock);
     buf_assign(&deadlines->name, slice_make(&range_id, sizeof(range_id)));
@@ -73,7 +67,7 @@ void range_deadlines_note(struct range_deadlines *deadlines, uint64_t range_id, 
 }
 
 static void notices_done(struct notices *notices) {
-    bytesmap_done(&notices->by_ledger);
+    bytesmap_done(&notices->by_section);
     arena_done(&notices->arena);
 }
 

@@ -6,6 +6,8 @@
 #include "ledger/check/check.h"
 #include "ledger/jobs/expirer.h"
 #include "ledger/rows/catalog_requests.h"
+#include "ledger/rows/keys.h"
+#include "range/deadlines.h"
 #include "tests/range/harness/solo.h"
 
 #define START_US (UINT64_C(1798761600) * SOLO_SECOND_US)
@@ -320,6 +322,7 @@ void rig_start(enum rig_layout layout) {
     solo_init();
     solo.now_us = START_US;
     ASSERT(solo_open() == STATUS_OK);
+    range_deadlines_set_filter(solo.store, ledger_deadlines_of_key);
     rig = (struct rig){0};
     state = (struct state){
         .router = router_new(&(struct router_config){.seed = 1},

@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "base/numbers.h"
+#include "ledger/rows/keys.h"
+#include "range/deadlines.h"
 #include "range/disk_room.h"
 #include "range/worker/worker.h"
 #include "tests/sim/clients/programs.h"
@@ -213,6 +215,7 @@ void sim_node_open(struct sim_node *node) {
         sim_broken(node->host.sim, "a node recovers from what it wrote", "node %u: %.*s",
                    node->host.number, (int)error.len, (const char *)error.data);
     buf_done(&error);
+    range_deadlines_set_filter(node->store, ledger_deadlines_of_key);
     vary_long_logs(node, store_config.seed);
     sim_rules_watch_cache(node);
     for (uint32_t i = 0; i < SIM_ROUTERS; i++)
