@@ -37,20 +37,6 @@ TIME = '''
     def time(self) -> datetime.datetime:
         """That of `version`, in UTC, to the millisecond."""
         return time_of(self.version)'''
-EXTENDED = '''
-
-class Extended:
-    """A released dataclass never gains a field, so later ones are plain attributes. Each is None
-    unless the server has set it. They are copied and pickled, but not printed or compared."""
-
-    def _extend(self, later: dict[str, typing.Any]) -> typing.Self:
-        vars(self).update({name: value for name, value in later.items() if value is not None})
-        return self
-
-    def __reduce_ex__(self, protocol: typing.SupportsIndex) -> typing.Any:
-        if not vars(self):
-            return super().__reduce_ex__(protocol)
-        return Extended._extend, (dataclasses.replace(self), vars(self))'''
 
 
 class Class(NamedTuple):
@@ -154,10 +140,8 @@ def enums(schema: Schema) -> Iterator[str]:
 
 
 def types(schema: Schema) -> Iterator[str]:
-    if any(any(members(schema, kind, later=True)) for kind in classes(schema)):
-        yield EXTENDED
     for kind in classes(schema):
-        later = [each._replace(type=f"typing.ClassVar[{each.type}] = None")
+        later = [each._replace(type=f"typing.ClassVar[Later[{each.type}]] = Later()")
                  for each in members(schema, kind, later=True)]
         bases = ([kind.base.name] if kind.base else []) + (["Extended"] if later else [])
         yield "\n\n@dataclasses.dataclass(frozen=True, slots=True)"

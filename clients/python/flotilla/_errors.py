@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING, Literal
 
+from ._later import ExtendedError, Later
 from ._ledger_enums import Cause
 
 if TYPE_CHECKING:
@@ -44,13 +45,13 @@ class Declined(Refused):
         self.cause, self.account = cause, account
 
 
-class Mismatch(Refused):
+class Mismatch(Refused, ExtendedError):
     """The id of a ledger's account or transfer belongs to other content, which stands. If that
     was done and this is the same payment, a new id would pay it twice.
 
     `first` is that transfer, as it was decided. An account and an import have none."""
 
-    first: "Transfer | None" = None
+    first: "Later[Transfer | None]" = Later()
 
     def __init__(self, text: str) -> None:
         super().__init__(text, "mismatch")
@@ -86,13 +87,13 @@ class Unavailable(NotDone):
     """The cluster did not serve the call in time."""
 
 
-class Conflict(NotDone):
+class Conflict(NotDone, ExtendedError):
     """Other clients kept changing what a transaction read, or kept a lock, until time ran out.
 
     Of a transaction, `key` is the one that was written, or whose lock it did not get. Before
     cluster version 10, a scan's conflict names the start of its page."""
 
-    key: bytes | None = None
+    key: Later[bytes | None] = Later()
 
 
 class Denied(NotDone):

@@ -5,6 +5,7 @@ import datetime
 import typing
 from collections.abc import Iterable, Mapping
 
+from ._later import Extended, Later
 from ._ledger_choices import NewLegs
 from ._ledger_enums import AccountState, Cause, EntryKind, TransferKind, TransferState
 from ._values import Data, time_of
@@ -113,20 +114,6 @@ class TrialBalance:
 # Generated from ledger.proto by ./dev clients --generate. Do not edit this section.
 
 
-class Extended:
-    """A released dataclass never gains a field, so later ones are plain attributes. Each is None
-    unless the server has set it. They are copied and pickled, but not printed or compared."""
-
-    def _extend(self, later: dict[str, typing.Any]) -> typing.Self:
-        vars(self).update({name: value for name, value in later.items() if value is not None})
-        return self
-
-    def __reduce_ex__(self, protocol: typing.SupportsIndex) -> typing.Any:
-        if not vars(self):
-            return super().__reduce_ex__(protocol)
-        return Extended._extend, (dataclasses.replace(self), vars(self))
-
-
 @dataclasses.dataclass(frozen=True, slots=True)
 class Balances:
     """An account's amounts at one moment."""
@@ -217,20 +204,20 @@ class Transfer(Extended):
     """The ids of its reversals, or of 1,000 of them if there are more. Only a look-up tells
     them."""
     more_reversals: bool
-    user: typing.ClassVar[str | None] = None
+    user: typing.ClassVar[Later[str | None]] = Later()
     """Who has made it. It has none without TLS, or from before cluster version 9."""
-    redacted: typing.ClassVar[bool | None] = None
+    redacted: typing.ClassVar[Later[bool | None]] = Later()
     """Its data has been removed. A repeat must still have that data."""
-    forced: typing.ClassVar[bool | None] = None
+    forced: typing.ClassVar[Later[bool | None]] = Later()
     """It was allowed to pass floors, ceilings and freezes."""
-    keep_open: typing.ClassVar[bool | None] = None
+    keep_open: typing.ClassVar[Later[bool | None]] = Later()
     """Of a posting: it has left the rest held."""
-    postings: typing.ClassVar[tuple[str, ...] | None] = None
+    postings: typing.ClassVar[Later[tuple[str, ...] | None]] = Later()
     """Of a pending transfer that was adjusted or posted in parts: the ids of its postings,
     oldest first. Only look-ups and lists of pending transfers tell this and the next two."""
-    adjustments: typing.ClassVar[tuple[str, ...] | None] = None
+    adjustments: typing.ClassVar[Later[tuple[str, ...] | None]] = Later()
     """The ids of its adjustments, oldest first."""
-    remaining: typing.ClassVar[dict[str, int] | None] = None
+    remaining: typing.ClassVar[Later[dict[str, int] | None]] = Later()
     """What remains of its legs while it is open, if that is not `legs`."""
 
     @property
@@ -257,7 +244,7 @@ class AccountEntry(Extended):
     held: int
     available: int
     imported: bool
-    record: typing.ClassVar[Transfer | None] = None
+    record: typing.ClassVar[Later[Transfer | None]] = Later()
     """With `with_transfers`: its transfer, with the data and all legs, in its first state."""
 
     @property

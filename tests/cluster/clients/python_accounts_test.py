@@ -5,6 +5,7 @@
 
 import asyncio
 import concurrent.futures
+import copy
 import datetime
 import pathlib
 import pickle
@@ -232,6 +233,21 @@ class Served(Case):
         self.error(flotilla.Invalid, self.shop.transfer, "order\0-2", CENT)
         self.error(flotilla.Invalid, self.shop.transfer, "order", {"ada\0m": -1, "seller": 1})
         self.assertIsNone(self.shop.look_up("order"))
+
+    def test_later_attributes_stay_out_of_vars(self) -> None:
+        self.shop.transfer("order", CENT, forced=True)
+        mismatch = self.error(flotilla.Mismatch, self.shop.transfer, "order", ORDER)
+        *_, entry = self.shop.statement("seller", with_transfers=True)
+        conflict = type("Busy", (flotilla.Conflict, TimeoutError), {})("busy")
+        conflict.key = b"key"
+        self.assertEqual((vars(conflict), conflict.key), ({}, b"key"))
+        for clone in (lambda it: it), copy.copy, lambda it: pickle.loads(pickle.dumps(it)):
+            self.assertEqual(vars(clone(mismatch)), vars(flotilla.Mismatch("")))
+            self.assertIs(clone(mismatch).first.forced, True)
+            self.assertEqual((clone(entry).record.legs, clone(entry).record.user), (CENT, None))
+        for kind in (getattr(flotilla, name) for name in flotilla.__all__):
+            if hasattr(kind, "__dataclass_fields__") and "ledger" in kind.__module__:
+                self.assertEqual(kind.__dictoffset__, 0, kind)
 
     def test_damage_is_a_final_error(self) -> None:
         self.db.put(f"@ledger:{self.shop.name}/a:ada/", "scribbled")
