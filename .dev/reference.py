@@ -136,7 +136,8 @@ def flags_page() -> list[str]:
     page = ["# Commands and flags", NOTICE, paragraph(
         "Every option can be given as a flag (`--data-dir`), an environment variable "
         "(`FLOTILLA_DATA_DIR`) or a key in the YAML file of `--config FILE` (`data-dir:`), in that "
-        "order of precedence. `flotilla COMMAND --help` adds examples."), "## Commands"]
+        "order of precedence, unless it is only a flag. "
+        "`flotilla COMMAND --help` adds examples."), "## Commands"]
     for command in commands:
         page += command_section(command, sets)
     page += ["## Shared options", "Each command above links to the sets that it takes."]

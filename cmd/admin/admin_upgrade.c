@@ -28,7 +28,8 @@ static const struct config_option status_options[] = {UPGRADE_OPTIONS};
 
 static const struct config_option finalize_options[] = {
     OPTION_OF(struct upgrade_options, "force", CONFIG_BOOL, force, "false", "", 0, 0,
-              "finalize although a standby is behind; it stands still until it is upgraded"),
+              "finalize although a standby is behind; it stands still until it is upgraded",
+              .flag_only = true),
     UPGRADE_OPTIONS,
 };
 

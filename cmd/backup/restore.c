@@ -40,10 +40,12 @@ static const struct config_option restore_options[] = {
         "missing-only", CONFIG_BOOL, missing_only, "false", "", 0, 0,
         "with --prefix: write only the keys that do not exist, and leave the others as they are"),
     OPTION("accept-damage", CONFIG_BOOL, accept_damage, "false", "", 0, 0,
-           "with --prefix: open a ledger although its books are unsound, or lose later transfers"),
+           "with --prefix: open a ledger although its books are unsound, or lose later transfers",
+           .flag_only = true),
     OPTION("ignore-holds", CONFIG_BOOL, ignore_holds, "false", "", 0, 0,
            "with --prefix: despite the setting safeguards, restore keys that later holds will give "
-           "back to"),
+           "back to",
+           .flag_only = true),
     OPTION("leave-out", CONFIG_LIST, leave_out, "", "", 0, 0,
            "with the --prefix of one ledger: do not book the later transfer with this id again; an "
            "account's key leaves out the later changes of its terms"),

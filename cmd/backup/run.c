@@ -37,9 +37,10 @@ static const struct config_option run_options[] = {
            "have the cluster keep its history for up to 36 hours after this run, so that the next "
            "one can be incremental"),
     OPTION("accept-loss", CONFIG_BOOL, accept_loss, "false", "", 0, 0,
-           "go on although the target has lost its backup, or the newest files of that"),
+           "go on although the target has lost its backup, or the newest files of that",
+           .flag_only = true),
     OPTION("take-over", CONFIG_BOOL, take_over, "false", "", 0, 0,
-           "without --continuous: end a continuous backup to the same target"),
+           "without --continuous: end a continuous backup to the same target", .flag_only = true),
     OPTION("interval", CONFIG_U64, interval_ms, "10000", "ms", 100, 3600000,
            "how often to store the changes, or the progress of a copy"),
     OPTION("full-every", CONFIG_U64, base_every_s, "86400", "s", 1, 366 * 86400ull,

@@ -82,7 +82,8 @@ static const struct config_option promote_options[] = {
     FLAG(drill, "open this cluster for tests, and leave the backup and the primary alone; --from "
                 "is optional"),
     OPTION_OF(struct options, "replace-primary", CONFIG_BOOL, replace_primary, "false", "", 0, 0,
-              "close the primary even if it is alive, and do not wait to see whether it is"),
+              "close the primary even if it is alive, and do not wait to see whether it is",
+              .flag_only = true),
     JOB_TEMP_DIR_OPTION(struct options),
     JOB_RETRY_OPTION(struct options,
                      "give up when the backup's location or the cluster fails for this long"),

@@ -342,7 +342,7 @@ static const struct config_option split_options[] = {
     {"keys", CONFIG_U64, offsetof(struct split_options, keys), "100000", "", 1, BENCH_KEYS_MAX,
      "for put: the --keys of the run; for payments and ledger: its --accounts"},
     {"shops", CONFIG_U64, offsetof(struct split_options, shops), "256", "", 1, ORDERS_SHOPS_MAX,
-     "for orders: the --shops of the run"},
+     "for orders: the --shops of the run", .flag_only = true},
 };
 
 static const struct config_table split_table = {

@@ -41,7 +41,8 @@ static const struct config_option payments_option_table[] = {
            PAYMENTS_LEDGER_ACCOUNTS_MAX, "number of accounts; over a million only in a ledger"),
     OPTION("batch", CONFIG_U64, batch, "1", "", 1, PAYMENTS_BATCH_MAX,
            "with --form transfer: send this many transfers in each call. Counts, rates and "
-           "latencies are then those of batches"),
+           "latencies are then those of batches",
+           .flag_only = true),
     OPTION("open", CONFIG_BOOL, opens, "true", "", 0, 0,
            "first open the accounts that do not exist yet; in a ledger, that needs ledger-admin"),
     OPTION("old-entries", CONFIG_U64, old_entries, "0", "", 0, PAYMENTS_OLD_ENTRIES_MAX,

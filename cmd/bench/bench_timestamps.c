@@ -22,9 +22,10 @@ static const struct config_option option_list[] = {
     {"batch", CONFIG_U64, FIELD(batch), "128", "", 1, BATCH_MAX, "timestamps per request"},
     {"duration-s", CONFIG_U64, FIELD(duration_s), "3", "s", 1, 60, "how long to run"},
     {"nodes", CONFIG_U64, FIELD(nodes), "0", "", 0, NODES_MAX,
-     "act as this many busy nodes of 8 workers, which slows the cluster's writes; 0: one worker"},
+     "act as this many busy nodes of 8 workers, which slows the cluster's writes; 0: one worker",
+     .flag_only = true},
     {"rate", CONFIG_U64, FIELD(rate), "1000", "", 1, RATE_MAX,
-     "with --nodes: requests per second of each worker"},
+     "with --nodes: requests per second of each worker", .flag_only = true},
     COMMON_OPTIONS(struct timestamps_options),
 };
 

@@ -8,7 +8,7 @@
 #define KV_CONSENT_HELP "allow raw changes to a ledger's rows, despite the setting safeguards"
 #define KV_CONSENT(type)                                                                     \
     KV_ENTRY(type, "may-damage-ledgers", CONFIG_BOOL, may_damage_ledgers, "false", "", 0, 0, \
-             KV_CONSENT_HELP)
+             KV_CONSENT_HELP, .flag_only = true)
 
 /* Lets the write's operations consent, if the flag is given. */
 void kv_consent_if_given(const struct kv_session *session, struct txn_command *write);

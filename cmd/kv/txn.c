@@ -60,7 +60,7 @@ static const struct config_option txn_option_table[] = {
            "anchor key, or for a transaction the id again"),
     KV_PRIORITY(struct txn_options),
     OPTION("may-damage-ledgers", CONFIG_BOOL, may_damage_ledgers, "false", "", 0, 0,
-           KV_CONSENT_HELP),
+           KV_CONSENT_HELP, .flag_only = true),
     OPTION("hex", CONFIG_BOOL, form.hex, "false", "", 0, 0,
            "read and print keys and values in hexadecimal"),
     KEY_FORM_OPTIONS(struct txn_options, form),

@@ -32,9 +32,10 @@ static const struct config_table account_table = {
 
 static const struct config_option accounts_options[] = {
     KV_ENTRY(struct account_options, "at", CONFIG_TEXT, at, "", "", 0, 0,
-             "now, a version, a time (2026-12-26 14:05) or an age (-30d), however long ago"),
+             "now, a version, a time (2026-12-26 14:05) or an age (-30d), however long ago",
+             .flag_only = true),
     OPTION_OF(struct account_options, "account", CONFIG_LIST, ids, "", "", 0, 0,
-              "only this account, in place of a PREFIX; up to 1,000"),
+              "only this account, in place of a PREFIX; up to 1,000", .flag_only = true),
     LEDGER_CSV_OPTION(struct account_options),
     LEDGER_OPTIONS(struct account_options),
 };

@@ -27,7 +27,8 @@ static const struct config_table show_table = {
 
 static const struct config_option pending_options[] = {
     KV_ENTRY(struct show_options, "at", CONFIG_TEXT, at, "", "", 0, 0,
-             "now, a version, a time (2026-12-26 14:05) or an age (-5m), within the retention"),
+             "now, a version, a time (2026-12-26 14:05) or an age (-5m), within the retention",
+             .flag_only = true),
     LEDGER_CSV_OPTION(struct show_options),
     LEDGER_OPTIONS(struct show_options),
 };

@@ -40,9 +40,10 @@ struct transfer_options {
         KV_ENTRY(struct transfer_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,            \
                  "read the keys and values of guards and operations in hexadecimal"),            \
         KEY_FORM_OPTIONS(struct transfer_options, kv), LEDGER_OPTIONS(struct transfer_options)
-#define FORCED_OPTION                                        \
-    OPTION("forced", CONFIG_BOOL, forced, "false", "", 0, 0, \
-           "it has already happened: pass floors, ceilings and freezes; needs ledger-force")
+#define FORCED_OPTION                                                                        \
+    OPTION("forced", CONFIG_BOOL, forced, "false", "", 0, 0,                                 \
+           "it has already happened: pass floors, ceilings and freezes; needs ledger-force", \
+           .flag_only = true)
 
 static const struct config_option transfer_options[] = {FORCED_OPTION, TRANSFER_OPTIONS};
 
@@ -95,7 +96,8 @@ static const struct config_option post_options[] = {
     OPTION("keep-open", CONFIG_BOOL, keep_open, "false", "", 0, 0,
            "more postings will follow, so the rest stays held"),
     OPTION("may-exceed", CONFIG_BOOL, may_exceed, "false", "", 0, 0,
-           "it may debit more than is held, as for a tip, if the excess is available"),
+           "it may debit more than is held, as for a tip, if the excess is available",
+           .flag_only = true),
     FORCED_OPTION, TRANSFER_OPTIONS};
 
 static const struct config_table post_table = {

@@ -1,5 +1,6 @@
 """Commands and their options, as a program's help describes them."""
 
+import collections
 import concurrent.futures
 import math
 import re
@@ -16,6 +17,19 @@ FREE_DEFAULTS = re.compile(
     r"|admin rules set --replicas"
     # 0 lets the command choose: one range, and a limit that suits the length of the demo.
     r"|placement --initial-ranges|demo --limit")
+# From this release on, no new option may take over a key of shared configuration.
+FIRST_WITH_SHARED_KEYS = "301efeee"
+CONSENTS = re.compile(r"yes|(force|accept|allow|may|abandon|overwrite|replace|unsafe|trust).*")
+# A new switch of a released command counts as a consent, unless it is listed here.
+PLAIN_SWITCHES = re.compile(
+    # They say how a file is to be read, or what is printed.
+    r"ledger import --(fee-included|full-numbers|keep-lines|negate|negate-balances|refund-rows)"
+    r"|ledger entries --with-transfers"
+    # They choose a mode, and lift no protection.
+    r"|ledger post --keep-open|standby promote --drill|placement --(bootstrap|safeguards)")
+# They take effect only together with --placement, which is only a flag.
+DORMANT = re.compile(r"backup verify --(certs-dir|core-dumps|insecure|log-level|password-file"
+                     r"|timeout-ms|user)")
 
 
 def _parts(command, text):
@@ -35,6 +49,10 @@ def _option(entry):
         facts["default"] = default[1]
     if text.endswith("required)"):
         facts["required"] = True
+    if "only as a flag" in text:
+        facts["only"] = "as a flag"
+    elif text.endswith("any number of times)"):
+        facts["only"] = "as a list"  # which fails on a key of its name in the file
     return name, facts
 
 
@@ -96,3 +114,37 @@ def breaks(old, new):
     for key, facts in new.items():
         if facts.get("required") and key not in old and key.partition(" --")[0] in old:
             yield f"{key} is new and required"
+
+
+def _owners(*builds):
+    """The commands that take each name from the environment or a file."""
+    owners = collections.defaultdict(set)
+    for build in builds:
+        for key, facts in build.items():
+            command, _, name = key.partition(" --")
+            if "only" not in facts:
+                owners[name].add(command)
+    return owners
+
+
+def taken_keys(old, new, is_last):
+    """The options that `old`'s commands have gained, and that must be only flags. A configuration
+    of its time has its names. One for the last release may also gain those of the next."""
+    owners = _owners(old, new) if is_last else _owners(old)
+    for key, facts in new.items():
+        command, _, name = key.partition(" --")
+        if key in old or command not in old or facts.get("only") == "as a flag":
+            continue
+        is_switch = facts["takes"] == "nothing" and not PLAIN_SWITCHES.fullmatch(key)
+        if DORMANT.fullmatch(key):
+            continue
+        if others := owners[name] - {command}:
+            yield f"{key} must be flag_only, since `{min(others)}` has that name"
+        elif "only" not in facts and (is_switch or CONSENTS.fullmatch(name)):
+            yield f"{key} must be flag_only if it consents or forces, or else in PLAIN_SWITCHES"
+
+
+def lost_keys(old, new):
+    """The options that `old` has taken from the environment or a file, and `new` does not."""
+    return [f"{key} has become flag_only" for key, facts in old.items()
+            if "only" not in facts and new.get(key, {}).get("only") == "as a flag"]

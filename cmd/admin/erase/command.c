@@ -23,7 +23,8 @@ static const struct config_option erase_options[] = {
            "also wait out the request window, for records of requests and stored results"),
     OPTION(
         "as-of", CONFIG_TEXT, as_of, "now", "", 0, 0,
-        "the keys were deleted by this version, time or age (-2d), so later results do not count"),
+        "the keys were deleted by this version, time or age (-2d), so later results do not count",
+        .flag_only = true),
     OPTION("timeout-s", CONFIG_U64, timeout_s, "120", "s", 1, 86400,
            "give up on a node, hold or replica that is overdue by this long"),
     ADMIN_JSON(struct erase_options),

@@ -47,6 +47,13 @@ class Interfaces(unittest.TestCase):
     def test_commands_and_flags(self):
         new = flags.observe()
         self.expect_none(breaks("flags", lambda old: flags.breaks(old, new)))
+        first = catalog.load(flags.FIRST_WITH_SHARED_KEYS, "flags")
+        records = {release: catalog.load(release, "flags") for release in catalog.RELEASES}
+        # No option ever goes, so a later release has all that an earlier one had.
+        since = sorted((old for old in records.values() if old.keys() >= first.keys()), key=len)
+        self.assertGreaterEqual(len(since), 2)
+        self.expect_none([*flags.lost_keys(first, new), *(
+            text for old in since for text in flags.taken_keys(old, new, old is since[-1]))])
 
     def test_protos(self):
         new = protos.observe(TREE)
@@ -78,6 +85,20 @@ class Checks(unittest.TestCase):
             self.assertTrue(list(flags.breaks(old, {**old, "node --x": {**facts, **change}})))
         self.assertTrue(list(flags.breaks(old, {"node": {}})))
         self.assertTrue(list(flags.breaks(old, {**old, "node --y": {"required": True}})))
+
+    def test_of_shared_keys(self):
+        value, switch = {"takes": "a value"}, {"takes": "nothing"}
+        old = {"get": {}, "get --at": value, "put": {}}
+        for key, facts, is_taken in (
+                ("put --at", value, True), ("put --at", {**value, "only": "as a list"}, True),
+                ("put --at", {**value, "only": "as a flag"}, False), ("put --ttl", value, False),
+                ("put --boldly", switch, True), ("put --accept-loss-of", value, True),
+                ("new --at", value, False), ("new --force", switch, False)):
+            found = list(flags.taken_keys(old, {**old, key: facts}, is_last=False))
+            self.assertEqual(bool(found), is_taken, (key, facts))
+        both = {**old, "get --ttl": value, "put --ttl": value}
+        self.assertEqual(len(list(flags.taken_keys(old, both, is_last=True))), 2)
+        self.assertTrue(flags.lost_keys(old, {"get --at": {**value, "only": "as a flag"}}))
 
     def test_of_protos(self):
         old = catalog.load("d9f6cc8c", "protos")
