@@ -95,3 +95,8 @@ int kv_copying_run(struct kv_copying *copying, enum ledger_stage stage) {
                          report->has_begun ? "the ledger may be left paused, so " : "");
     return CMD_UNAVAILABLE;
 }
+
+int kv_copying_renew(struct kv_copying *copying, enum ledger_stage stage) {
+    const bool is_due = ledger_copier_report(copying->copier)->due_us <= now_us(copying);
+    return is_due ? kv_copying_run(copying, stage) : CMD_OK;
+}

@@ -22,5 +22,7 @@ struct kv_copying {
 void kv_copying_start(struct kv_copying *copying, struct ledger_copier_config config);
 /* It gives up after --timeout-ms without an answer. The exit code: OK, or it has said why. */
 int kv_copying_run(struct kv_copying *copying, enum ledger_stage stage);
+/* Renews a marker, if that is due. For an owner that has other work after that stage. Likewise. */
+int kv_copying_renew(struct kv_copying *copying, enum ledger_stage stage);
 
 #endif

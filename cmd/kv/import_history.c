@@ -282,6 +282,8 @@ bool import_history_ignores(const struct txn_op *put) {
 int import_history_prepare(struct import_history *history, struct txn_command *write,
                            const struct import_origin *origins, struct arena *arena) {
     int exit_code = history->has_begun ? CMD_OK : begin(history);
+    if (exit_code == CMD_OK && history->copying.copier)
+        exit_code = kv_copying_renew(&history->copying, LEDGER_STAGE_WRITE);
     const uint32_t count = write->op_count;
     write->op_count = 0;
     for (uint32_t i = 0; exit_code == CMD_OK && i < count; i++) {

@@ -14,6 +14,8 @@
 #include "cmd/rows/export_ledgers.h"
 #include "ledger/rows/marker.h"
 
+#define PART_ROWS 5000U /* the copier can renew its marker between two parts of an export */
+
 struct go_back_options {
     struct kv_options kv;
     char *to, *save;
@@ -50,12 +52,23 @@ static const struct config_table go_back_table = {
     LEDGER_OPERANDS(struct go_back_options, "", 1, 1),
 };
 
+/* An export that is being written. */
+struct saving {
+    struct whole_file file;
+    uint64_t at;
+    struct buf next_key; /* at which the next part begins */
+    struct ledger_copy_source versions;
+    struct export_tally tally;
+    struct buf text, error;
+};
+
 struct run {
     struct ledger_session *session;
     const struct go_back_options *options;
     struct ledger_span span;
     uint64_t moment;
     struct buf past_path, present_path;
+    struct saving present;
     int fd; /* of the first; -1: it is not open */
     struct export_check check;
     struct export_ledgers past;
@@ -63,13 +76,6 @@ struct run {
 };
 
 /* ---- the files ---- */
-
-struct saving {
-    struct whole_file file;
-    struct ledger_copy_source versions;
-    struct export_tally tally;
-    struct buf text, error;
-};
 
 static bool flush_text(struct saving *saving) {
     const enum status status =
@@ -88,29 +94,66 @@ static bool save_page(void *ctx, const struct router_reply *page) {
         export_tally_add(&saving->tally, row->key, row->value);
         export_tally_add_version(&saving->tally, version);
     }
+    if (page->row_count > 0) {
+        buf_assign(&saving->next_key, page->rows[page->row_count - 1].key);
+        buf_append_byte(&saving->next_key, 0);
+    }
     return flush_text(saving);
 }
 
+static void saving_done(struct saving *saving) {
+    whole_file_done(&saving->file);
+    ledger_copy_source_done(&saving->versions);
+    buf_done(&saving->next_key);
+    buf_done(&saving->text);
+    buf_done(&saving->error);
+}
+
 /* The exit code. */
-static int save(const struct run *run, const char *path, uint64_t at) {
-    struct router_request scan = {
-        .op = ROUTER_SCAN, .at = at, .start = run->span.start, .end = run->span.end};
-    struct saving saving = {0};
-    int exit_code = CMD_FAILED;
-    export_frame_append_header(&saving.text);
+static int tell_error(const struct run *run, const struct saving *saving) {
+    common_complain(run->session->command, &saving->error);
+    return CMD_FAILED;
+}
+
+/* The exit code. */
+static int begin_saving(const struct run *run, struct saving *saving, const char *path,
+                        uint64_t at) {
+    saving->at = at;
+    buf_assign(&saving->next_key, run->span.start);
+    export_frame_append_header(&saving->text);
     if (mkdir(run->options->save, 0777) != 0 && errno != EEXIST)
-        buf_printf(&saving.error, "cannot create %s: %s", run->options->save, strerror(errno));
-    else if (whole_file_open(&saving.file, path, WHOLE_FILE_PRIVATE, &saving.error) == STATUS_OK)
-        exit_code = kv_scan(run->session->kv, &scan, 0, save_page, &saving);
-    export_frame_append_end(&saving.text, saving.tally, at);
-    if (exit_code == CMD_OK && (saving.error.len > 0 || !flush_text(&saving) ||
-                                whole_file_commit(&saving.file, &saving.error) != STATUS_OK))
-        exit_code = CMD_FAILED;
-    if (saving.error.len > 0) common_complain(run->session->command, &saving.error);
-    whole_file_done(&saving.file);
-    ledger_copy_source_done(&saving.versions);
-    buf_done(&saving.text);
-    buf_done(&saving.error);
+        buf_printf(&saving->error, "cannot create %s: %s", run->options->save, strerror(errno));
+    else if (whole_file_open(&saving->file, path, WHOLE_FILE_PRIVATE, &saving->error) == STATUS_OK)
+        return CMD_OK;
+    return tell_error(run, saving);
+}
+
+/* The exit code. */
+static int save_part(const struct run *run, struct saving *saving, bool *ret_is_last) {
+    struct arena arena = {0};
+    struct router_request scan = {.op = ROUTER_SCAN,
+                                  .at = saving->at,
+                                  .start = arena_copy(&arena, slice_from_buf(&saving->next_key)),
+                                  .end = run->span.end};
+    const uint64_t rows_before = saving->tally.rows;
+    const int exit_code = kv_scan(run->session->kv, &scan, PART_ROWS, save_page, saving);
+    arena_done(&arena);
+    if (saving->error.len > 0) return tell_error(run, saving);
+    *ret_is_last = saving->tally.rows == rows_before;
+    if (exit_code != CMD_OK || !*ret_is_last) return exit_code;
+    export_frame_append_end(&saving->text, saving->tally, saving->at);
+    if (flush_text(saving) && whole_file_commit(&saving->file, &saving->error) == STATUS_OK)
+        return CMD_OK;
+    return tell_error(run, saving);
+}
+
+/* The exit code. */
+static int save_past(const struct run *run, const char *path) {
+    struct saving saving = {0};
+    int exit_code = begin_saving(run, &saving, path, run->moment);
+    for (bool is_last = false; exit_code == CMD_OK && !is_last;)
+        exit_code = save_part(run, &saving, &is_last);
+    saving_done(&saving);
     return exit_code;
 }
 
@@ -120,17 +163,25 @@ static const char *name_file(const struct run *run, struct buf *path, uint64_t v
     return buf_text(path);
 }
 
-static bool save_present(void *ctx, struct buf *error) {
-    struct run *run = CONTAINER_OF(ctx, struct run, copying);
+/* The exit code. */
+static int begin_present(struct run *run) {
     struct kv_found marker = {0};
-    int exit_code = kv_find(run->session->kv, run->span.start, &marker);
+    const int exit_code = kv_find(run->session->kv, run->span.start, &marker);
     buf_done(&marker.value);
-    if (exit_code == CMD_OK)
-        exit_code = save(run, name_file(run, &run->present_path, marker.as_of), marker.as_of);
-    if (exit_code != CMD_OK)
-        buf_printf(error, "the present rows are not saved, so this run has repaired nothing; "
-                          "remove the cause, and run it again");
-    return exit_code == CMD_OK;
+    if (exit_code != CMD_OK) return exit_code;
+    return begin_saving(run, &run->present, name_file(run, &run->present_path, marker.as_of),
+                        marker.as_of);
+}
+
+static enum ledger_read save_present(void *ctx, struct buf *error) {
+    struct run *run = CONTAINER_OF(ctx, struct run, copying);
+    bool is_last = false;
+    int exit_code = run->present_path.len > 0 ? CMD_OK : begin_present(run);
+    if (exit_code == CMD_OK) exit_code = save_part(run, &run->present, &is_last);
+    if (exit_code == CMD_OK) return is_last ? LEDGER_READ_END : LEDGER_READ_ROW;
+    buf_printf(error, "the present rows are not saved, so this run has repaired nothing; "
+                      "remove the cause, and run it again");
+    return LEDGER_READ_FAILED;
 }
 
 static void note_row(void *ctx, const struct row_reader *reader) {
@@ -157,7 +208,7 @@ static int open_past(struct run *run) {
     const char *command = run->session->command;
     const char *path = name_file(run, &run->past_path, run->moment);
     struct buf error = {0};
-    const int exit_code = access(path, F_OK) == 0 ? CMD_OK : save(run, path, run->moment);
+    const int exit_code = access(path, F_OK) == 0 ? CMD_OK : save_past(run, path);
     if (exit_code == CMD_USAGE)
         common_complain_text(command, "for a moment that the cluster no longer retains, restore "
                                       "the ledger's prefix from a backup, with --overwrite");
@@ -252,6 +303,7 @@ static int go_back(struct ledger_session *session, void *target) {
     if (exit_code == CMD_OK) exit_code = kv_copying_run(&run.copying, LEDGER_STAGE_OPEN);
     if (exit_code == CMD_OK) exit_code = print_result(&run);
     ledger_copier_free(run.copying.copier);
+    saving_done(&run.present);
     export_ledgers_done(&run.past);
     export_check_done(&run.check);
     if (run.fd >= 0) (void)close(run.fd); /* it was only read */

@@ -1,6 +1,7 @@
 #include "ledger/copier/claim.h"
 
 #define BATCH_BYTES (1U << 20)
+#define SCRATCH_BYTES 256U
 #define STAMPS_PER_WRITE 32U /* or all that a page has; early writes stop the traffic sooner */
 
 bool ledger_claim_look(struct ledger_claim *claim) {
@@ -44,16 +45,23 @@ static uint64_t now_us(const struct ledger_claim *claim) {
     return port->now_us(port->ctx);
 }
 
-static bool write_marker(struct ledger_claim *claim, struct txn_command command,
+/* A load's marker stays as release 0.6.0 reads it, since that waits for loads. */
+static bool promises_renewals(const struct ledger_claim *claim, enum ledger_marker_kind kind) {
+    return claim->link->config.cluster_version >= LEDGER_MARKER_RENEWED_CLUSTER_VERSION &&
+           kind != LEDGER_MARKER_PAUSED && kind != LEDGER_MARKER_LOAD &&
+           kind != LEDGER_MARKER_UNKNOWN;
+}
+
+static bool write_marker(struct ledger_claim *claim, struct txn_guard guard,
                          struct ledger_marker marker) {
     const bool opens = marker.kind == LEDGER_MARKER_NONE;
+    struct arena scratch = {.block_bytes = SCRATCH_BYTES};
     struct txn_op op = {.kind = opens ? TXN_OP_DELETE : TXN_OP_PUT, .key = claim->span.start};
-    ASSERT_CMP(claim->batch.op_count, ==, 0);
-    if (!opens) op.value = ledger_marker_encode(&claim->arena, &marker);
-    command.op_count = 1;
-    command.ops = &op;
-    const bool is_done = commit(claim, command);
-    arena_reset(&claim->arena);
+    marker.is_renewed = promises_renewals(claim, marker.kind);
+    if (!opens) op.value = ledger_marker_encode(&scratch, &marker);
+    const bool is_done = commit(
+        claim, (struct txn_command){.guard_count = 1, .guards = &guard, .op_count = 1, .ops = &op});
+    arena_done(&scratch);
     if (!is_done) return false;
     claim->version = opens ? 0 : claim->link->pager.outcome.commit_ts;
     claim->written = marker;
@@ -68,26 +76,21 @@ bool ledger_claim_take(struct ledger_claim *claim, struct ledger_marker marker, 
         .kind = TXN_GUARD_UNCHANGED, .key = claim->span.start, .version = claim->found_at};
     if (is_bare) unchanged.end = ledger_section(arena, claim->ledger, LEDGER_ROW_DIRECTORY);
     claim->link->report.has_begun = true;
-    if (!write_marker(claim, (struct txn_command){.guard_count = 1, .guards = &unchanged}, marker))
-        return false;
+    const bool is_done = write_marker(claim, unchanged, marker);
+    arena_reset(arena);
+    if (!is_done) return false;
     claim->stamp = claim->version;
     return true;
 }
 
 bool ledger_claim_change(struct ledger_claim *claim, struct ledger_marker marker) {
-    struct txn_guard own = own_marker(claim);
-    return write_marker(claim, (struct txn_command){.guard_count = 1, .guards = &own}, marker);
+    return write_marker(claim, own_marker(claim), marker);
 }
 
-/* It begins only between requests, and not while a write waits to be repeated under its id. */
-bool ledger_claim_renew(struct ledger_claim *claim) {
-    if (claim->written.kind == LEDGER_MARKER_LOAD && claim->batch.op_count == 0 &&
-        router_pager_is_idle(&claim->link->pager) &&
-        now_us(claim) >= claim->written_us + LEDGER_MARKER_RENEWAL_US)
-        claim->is_renewing = true;
-    if (claim->is_renewing && !ledger_claim_change(claim, claim->written)) return false;
-    claim->is_renewing = false;
-    return true;
+uint64_t ledger_claim_renewal_us(const struct ledger_claim *claim) {
+    const enum ledger_marker_kind kind = claim->written.kind;
+    if (kind == LEDGER_MARKER_NONE || kind == LEDGER_MARKER_PAUSED) return UINT64_MAX;
+    return claim->written_us + LEDGER_MARKER_RENEWAL_US;
 }
 
 bool ledger_claim_confirm_open(struct ledger_claim *claim) {
@@ -105,7 +108,7 @@ void ledger_claim_add(struct ledger_claim *claim, struct txn_op op) {
     if (batch->op_count == 0) {
         batch->ops = ARENA_NEW_ARRAY(&claim->arena, struct txn_op, rows_max);
         batch->guards = ARENA_NEW_ARRAY(&claim->arena, struct txn_guard, rows_max + 1);
-        batch->guards[batch->guard_count++] = own_marker(claim);
+        batch->guard_count = 1; /* the marker's, which may be renewed before the flush */
     }
     op.key = arena_copy(&claim->arena, op.key);
     op.value = arena_copy(&claim->arena, op.value);
@@ -113,7 +116,11 @@ void ledger_claim_add(struct ledger_claim *claim, struct txn_op op) {
 }
 
 bool ledger_claim_flush(struct ledger_claim *claim) {
-    if (claim->batch.op_count > 0 && !commit(claim, claim->batch)) return false;
+    if (claim->batch.op_count > 0) {
+        claim->batch.guards[0] = own_marker(claim);
+        if (!commit(claim, claim->batch)) return false;
+        claim->flushed_at = claim->link->pager.outcome.commit_ts;
+    }
     claim->batch = (struct txn_command){0};
     arena_reset(&claim->arena);
     return true;

@@ -18,7 +18,7 @@ struct ledger_claim {
     uint64_t stamp;               /* of its first; the `copy` of all terms that it writes */
     struct ledger_marker written; /* the last one */
     uint64_t written_us;
-    bool is_renewing;
+    uint64_t flushed_at; /* the version of its last write of other rows; 0: there was none */
     /* ---- the next write ---- */
     struct arena arena;
     struct txn_command batch;
@@ -28,9 +28,8 @@ bool ledger_claim_look(struct ledger_claim *claim); /* sets `found` */
 /* Replaces what it has found by this marker. With `is_bare`, no account may have changed since. */
 bool ledger_claim_take(struct ledger_claim *claim, struct ledger_marker marker, bool is_bare);
 bool ledger_claim_change(struct ledger_claim *claim, struct ledger_marker marker); /* NONE opens */
-/* Writes a load's marker again when that is due, so that other imports can tell that it runs. Poll
- * it before each row. */
-bool ledger_claim_renew(struct ledger_claim *claim);
+/* When the marker must be written again, to show that the run lives. UINT64_MAX: never. */
+uint64_t ledger_claim_renewal_us(const struct ledger_claim *claim);
 /* Proves that the ledger has no marker. A look does not, since a standby's rows may be old. */
 bool ledger_claim_confirm_open(struct ledger_claim *claim);
 

@@ -16,6 +16,7 @@ static const struct ledger_plan_row *const plans[] = {
 struct ledger_copier *ledger_copier_new(const struct ledger_copier_config *config) {
     struct ledger_copier *copier = MEMORY_NEW(struct ledger_copier);
     copier->link = ledger_link_new(config);
+    copier->renewal_us = UINT64_MAX;
     copier->merge.survey = &copier->survey;
     copier->proof.seed = config->entropy[0];
     return copier;
@@ -109,20 +110,75 @@ static void end_judging(struct ledger_copier *copier) {
     ledger_link_fail(copier->link, slice_from_buf(&copier->refusal));
 }
 
-bool ledger_copier_poll(struct ledger_copier *copier, enum ledger_stage stage) {
-    struct ledger_copier_report *report = &copier->link->report;
-    report->due_us = UINT64_MAX;
-    while (!report->error && copier->stage <= stage) {
+static bool run_stages(struct ledger_copier *copier, enum ledger_stage stage) {
+    while (!copier->link->report.error && copier->stage <= stage) {
         for (; copier->current < copier->count; copier->current++) {
-            if (advance(copier, &copier->jobs[copier->current])) continue;
-            report->due_us = min_u64(report->due_us, router_pager_retry_us(&copier->link->pager));
-            return false;
+            struct ledger_job *job = &copier->jobs[copier->current];
+            const bool has_advanced = advance(copier, job);
+            copier->renewal_us = min_u64(copier->renewal_us, ledger_claim_renewal_us(&job->claim));
+            if (!has_advanced) return false;
         }
         if (copier->stage == LEDGER_STAGE_JUDGE) end_judging(copier);
         copier->current = 0;
         copier->stage++;
     }
-    return !report->error;
+    return !copier->link->report.error;
+}
+
+/* ---- renewals ---- */
+
+/* The claim whose renewal is most overdue, or NULL. New copies keep theirs while others are made.
+ */
+static struct ledger_claim *find_due_claim(struct ledger_copier *copier, uint64_t now_us) {
+    struct ledger_claim *first = NULL;
+    if (now_us < copier->renewal_us) return NULL;
+    copier->renewal_us = UINT64_MAX;
+    for (size_t i = 0; i < copier->count; i++) {
+        const uint64_t due_us = ledger_claim_renewal_us(&copier->jobs[i].claim);
+        if (due_us >= copier->renewal_us) continue;
+        copier->renewal_us = due_us;
+        first = &copier->jobs[i].claim;
+    }
+    return now_us < copier->renewal_us ? NULL : first;
+}
+
+static bool may_renew(const struct ledger_link *link) {
+    return router_pager_is_idle(&link->pager) && !link->has_open_write;
+}
+
+/* A step sends its next request as soon as it has taken an answer. This leaves a gap there. */
+static bool run_without_sending(struct ledger_copier *copier, enum ledger_stage stage) {
+    struct router_pager *pager = &copier->link->pager;
+    const uint64_t due_us = pager->due_us;
+    pager->due_us = UINT64_MAX;
+    const bool is_done = run_stages(copier, stage);
+    pager->due_us = due_us;
+    return is_done;
+}
+
+/* Renewals take turns with the steps' requests, so that neither starves. */
+static bool run(struct ledger_copier *copier, enum ledger_stage stage) {
+    struct ledger_link *link = copier->link;
+    const uint64_t now_us = link->config.port.now_us(link->config.port.ctx);
+    if (!copier->renewing && link->pager.has_answer && find_due_claim(copier, now_us) &&
+        run_without_sending(copier, stage))
+        return true;
+    if (!copier->renewing && may_renew(link)) copier->renewing = find_due_claim(copier, now_us);
+    if (copier->renewing && !ledger_claim_change(copier->renewing, copier->renewing->written))
+        return false;
+    copier->renewing = NULL;
+    return run_stages(copier, stage);
+}
+
+bool ledger_copier_poll(struct ledger_copier *copier, enum ledger_stage stage) {
+    struct ledger_link *link = copier->link;
+    struct ledger_copier_report *report = &link->report;
+    report->due_us = UINT64_MAX;
+    const bool is_done = run(copier, stage);
+    report->due_us = min_u64(report->due_us, router_pager_retry_us(&link->pager));
+    if (may_renew(link) && link->pager.failures == 0)
+        report->due_us = min_u64(report->due_us, copier->renewal_us);
+    return is_done;
 }
 
 const struct ledger_copier_report *ledger_copier_report(const struct ledger_copier *copier) {

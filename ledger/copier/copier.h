@@ -54,9 +54,10 @@ struct ledger_copier_config {
     const struct slice *accounts; /* whose drafts a discard deletes; none: all drafts */
 
     void *ctx;
-    /* Before a repair's first change, while the ledger is paused. It may block. False, with a
-     * sentence: the repair is called off. May be NULL. */
-    bool (*save)(void *ctx, struct buf *error);
+    /* Before a repair's first change, while the ledger is paused. Each call may block for about a
+     * second. ROW: it has saved a part, and is called again. FAILED, with a sentence: the repair is
+     * called off. May be NULL. */
+    enum ledger_read (*save)(void *ctx, struct buf *error);
     void (*note)(void *ctx, const char *sentence); /* for the operator; may be NULL */
 
     /* 0 for the defaults. */
@@ -103,7 +104,8 @@ void ledger_copier_free(struct ledger_copier *copier); /* NULL is fine */
 /* Before the first poll. The name is copied. */
 void ledger_copier_add(struct ledger_copier *copier, struct slice ledger,
                        enum ledger_earlier earlier);
-/* True: all stages up to that one are done. The owner flushes the port. */
+/* True: all stages up to that one are done. The owner flushes the port. It also polls between
+ * the stages, at the report's `due_us`, since that renews the markers. */
 bool ledger_copier_poll(struct ledger_copier *copier, enum ledger_stage stage);
 /* Valid until the next poll. */
 const struct ledger_copier_report *ledger_copier_report(const struct ledger_copier *copier);

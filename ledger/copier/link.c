@@ -88,7 +88,9 @@ const struct txn_outcome *ledger_link_write(struct ledger_link *link, struct txn
     if (feature_is_on(FEATURE_SAFEGUARDS, link->config.cluster_version))
         txn_command_consent(&command);
     const struct router_request write = {.op = ROUTER_WRITE, .command = &command};
-    if (!router_pager_poll(&link->pager, write)) return NULL;
+    const bool is_decided = router_pager_poll(&link->pager, write);
+    link->has_open_write = !is_decided && (link->pager.call || link->pager.failures > 0);
+    if (!is_decided) return NULL;
     link->writes++;
     return &link->pager.outcome;
 }

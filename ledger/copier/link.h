@@ -14,7 +14,8 @@ struct ledger_link {
     struct ledger_copier_report report;
     struct buf error, trouble;
     struct router_pager pager;
-    uint64_t writes; /* that were decided; with the entropy, the next one's request id */
+    bool has_open_write; /* it was sent, so no other write may take its request id */
+    uint64_t writes;     /* that were decided; with the entropy, the next one's request id */
 };
 
 struct ledger_link *ledger_link_new(const struct ledger_copier_config *config);

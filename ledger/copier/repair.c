@@ -151,8 +151,13 @@ static enum ledger_step save(struct ledger_copier *copier, struct ledger_job *jo
     const struct ledger_copier_config *config = &copier->link->config;
     const bool is_saved =
         job->claim.found.kind == LEDGER_MARKER_GO_BACK && job->claim.found.source == job->checksum;
-    if (config->save && !is_saved && !config->save(config->ctx, &copier->refusal))
-        return ledger_step_give_up(copier, job);
+    const enum ledger_read saved =
+        config->save && !is_saved ? config->save(config->ctx, &copier->refusal) : LEDGER_READ_END;
+    if (saved == LEDGER_READ_FAILED) return ledger_step_give_up(copier, job);
+    if (saved != LEDGER_READ_END) {
+        copier->link->report.due_us = config->port.now_us(config->port.ctx);
+        return LEDGER_STEP_WAIT;
+    }
     ledger_survey_tell(&copier->survey);
     return LEDGER_STEP_NEXT;
 }

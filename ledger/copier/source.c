@@ -73,7 +73,7 @@ enum ledger_step ledger_step_write(struct ledger_copier *copier, struct ledger_j
     const bool is_new_copy = job->plan == ledger_plan_copy;
     ASSERT(is_new_copy == !copier->survey.claim);
     if (ledger_step_begins(copier)) ledger_source_begin_walk(copier, job);
-    while (ledger_claim_make_room(&job->claim) && ledger_claim_renew(&job->claim) &&
+    while (ledger_claim_make_room(&job->claim) &&
            (read = ledger_walk_next(&copier->walk, &pair)) == LEDGER_READ_ROW)
         write_pair(copier, &job->claim, &pair);
     if (read != LEDGER_READ_END || !ledger_claim_flush(&job->claim)) return LEDGER_STEP_WAIT;

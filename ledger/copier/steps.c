@@ -113,8 +113,7 @@ bool ledger_job_claim(struct ledger_job *job, struct ledger_marker marker, bool 
 enum ledger_step ledger_step_fence(struct ledger_copier *copier, struct ledger_job *job) {
     if (ledger_step_begins(copier)) ledger_step_open_accounts(copier, job, FENCE_PAGE_ROWS);
     if (!ledger_claim_fence(&job->claim, &copier->cursor)) return LEDGER_STEP_WAIT;
-    const uint64_t last_write = copier->link->pager.outcome.commit_ts;
-    if (last_write > job->claim.version) job->fenced_at = last_write;
+    job->fenced_at = job->claim.flushed_at;
     return LEDGER_STEP_NEXT;
 }
 
@@ -156,8 +155,7 @@ enum ledger_step ledger_step_check(struct ledger_copier *copier, struct ledger_j
                                    const char *advice) {
     const struct range_row *row;
     if (ledger_step_begins(copier)) ledger_step_open_rows(copier, job);
-    while (ledger_claim_renew(&job->claim) &&
-           router_cursor_peek(&copier->cursor, &copier->link->pager, &row)) {
+    while (router_cursor_peek(&copier->cursor, &copier->link->pager, &row)) {
         if (!row) return judge_checked(copier, job, advice);
         ledger_proof_take(&copier->proof, row);
         copier->cursor.taken++;

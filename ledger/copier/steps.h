@@ -75,10 +75,12 @@ struct ledger_copier {
     struct ledger_job *jobs;
     size_t count, cap;
     size_t current;
-    unsigned stage;        /* enum ledger_stage, or one more at the end */
-    bool continues;        /* it has found a copy of its own */
-    struct slice existing; /* a ledger that has books here, and may not be repaired */
-    struct buf refusal;    /* the error, once the current ledger is open again */
+    unsigned stage;                /* enum ledger_stage, or one more at the end */
+    bool continues;                /* it has found a copy of its own */
+    struct slice existing;         /* a ledger that has books here, and may not be repaired */
+    struct buf refusal;            /* the error, once the current ledger is open again */
+    struct ledger_claim *renewing; /* whose marker is being written again, or NULL */
+    uint64_t renewal_us;           /* no marker is due before then */
     /* ---- of the current step ---- */
     bool is_step_begun;
     struct router_cursor cursor;

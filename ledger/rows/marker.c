@@ -3,9 +3,11 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "storage/mvcc.h"
 
 #define NUMBER_DIGITS 16U
 #define STAYS_PAUSED " paused"
+#define RENEWED " renewed"
 
 static const char *const names[] = {
     [LEDGER_MARKER_NONE] = "none",     [LEDGER_MARKER_PAUSING] = "pausing",
@@ -27,6 +29,7 @@ struct slice ledger_marker_encode(struct arena *arena, const struct ledger_marke
         buf_printf(&text, " %016" PRIx64, marker->source);
     if (marker->moment != 0) buf_printf(&text, " %016" PRIx64, marker->moment);
     if (marker->stays_paused) buf_printf(&text, STAYS_PAUSED);
+    if (marker->is_renewed) buf_printf(&text, RENEWED);
     const struct slice value = arena_copy(arena, slice_from_buf(&text));
     buf_done(&text);
     return value;
@@ -60,8 +63,17 @@ struct ledger_marker ledger_marker_decode(struct slice value) {
     marker.source = take_number(&value);
     marker.moment = take_number(&value);
     marker.stays_paused = take_text(&value, STAYS_PAUSED);
+    marker.is_renewed = take_text(&value, RENEWED);
     if (marker.kind != LEDGER_MARKER_UNKNOWN && value.len == 0) return marker;
     return (struct ledger_marker){.kind = LEDGER_MARKER_UNKNOWN};
+}
+
+bool ledger_marker_is_abandoned(const struct ledger_marker *marker, uint64_t version,
+                                uint64_t now_ts) {
+    if (marker->kind == LEDGER_MARKER_PAUSED) return false;
+    if (!marker->is_renewed && marker->kind != LEDGER_MARKER_LOAD) return false;
+    return now_ts >> MVCC_TS_COUNTER_BITS >
+           (version >> MVCC_TS_COUNTER_BITS) + LEDGER_MARKER_ABANDONED_AFTER_MS;
 }
 
 void ledger_marker_explain(struct buf *out, struct slice ledger,

@@ -7,7 +7,7 @@
  *   import SOURCE             a copy into a ledger that had no books
  *   restore SOURCE MOMENT     likewise. Release 0.5.0 wrote only the first word.
  *   load SOURCE               likewise, by `ledger import`, from cluster version 9. SOURCE covers
- *                             the values too. The marker is renewed while the load runs.
+ *                             the values too.
  *   repair SOURCE MOMENT      a restore into a ledger that has books
  *   go-back SOURCE MOMENT
  *   discard STAMP             of the importing accounts whose terms have that stamp, as `source`
@@ -16,6 +16,10 @@
  * SOURCE is a checksum of the source's keys and versions, and MOMENT a version. Each has 16
  * hexadecimal digits. The word "paused" follows if the command found an operator's pause.
  *
+ * A command *renews* every marker but "paused": it writes it again every two seconds, so the row's
+ * version tells whether the command lives. Release 0.6.0 renews only a load's. So from cluster
+ * version 10, the other markers promise it with a last word, "renewed".
+ *
  * Threads: any. */
 #ifndef FLOTILLA_LEDGER_ROWS_MARKER_H
 #define FLOTILLA_LEDGER_ROWS_MARKER_H
@@ -23,6 +27,9 @@
 #include "ledger/rows/keys.h"
 
 #define LEDGER_MARKER_RENEWAL_US UINT64_C(2000000)
+/* It allows for a slow request, and for the oracle's leap at an election. */
+#define LEDGER_MARKER_ABANDONED_AFTER_MS 20000U
+#define LEDGER_MARKER_RENEWED_CLUSTER_VERSION 10U
 
 enum ledger_marker_kind {
     LEDGER_MARKER_NONE,
@@ -43,11 +50,16 @@ struct ledger_marker {
     enum ledger_marker_kind kind;
     uint64_t source, moment; /* 0: not stated */
     bool stays_paused;
+    bool is_renewed; /* it says so */
 };
 
 struct slice ledger_marker_encode(struct arena *arena, const struct ledger_marker *marker);
 struct ledger_marker ledger_marker_decode(struct slice value); /* never NONE */
 const char *ledger_marker_name(enum ledger_marker_kind kind);  /* its first word */
+/* Whether the marker's command has died. `version` is the row's, and `now_ts` a recent timestamp of
+ * the oracle. Never true of an operator's pause, or of a marker that promises no renewals. */
+bool ledger_marker_is_abandoned(const struct ledger_marker *marker, uint64_t version,
+                                uint64_t now_ts);
 /* Appends a sentence: what has become of the ledger, and how to open it. */
 void ledger_marker_explain(struct buf *out, struct slice ledger,
                            const struct ledger_marker *marker);

@@ -16,6 +16,8 @@ static struct ledger_copier_report last;
 static const char *notes;      /* of the last run */
 static const char *overtaking; /* calls that are made just before the next write of a run */
 
+static void (*between_polls)(void);
+
 static void set_up(void) {
     rig_start(RIG_MANY_RANGES);
 }
@@ -131,6 +133,7 @@ static const char *run_until(struct ledger_copier_config config, uint64_t writes
     struct ledger_copier *copier = ledger_copier_new(&config);
     ledger_copier_add(copier, SLICE_LITERAL(RIG_LEDGER), LEDGER_EARLIER_UNKNOWN);
     for (writes = 0; !result; rig_await()) {
+        if (between_polls) between_polls();
         if (ledger_copier_poll(copier, LEDGER_STAGE_OPEN)) result = DONE;
         last = *ledger_copier_report(copier);
         if (last.error) result = calls_format("%s", last.error);
@@ -602,9 +605,9 @@ Test(ledger_copier, a_repair_keeps_entries_that_have_returned_from_an_archive) {
     cr_assert(last.rows_deleted == 0 && rig_check() == 0);
 }
 
-static bool fail_to_save(void *ctx, struct buf *error) {
+static enum ledger_read fail_to_save(void *ctx, struct buf *error) {
     buf_printf(error, "the disk is full");
-    return false;
+    return LEDGER_READ_FAILED;
 }
 
 Test(ledger_copier, a_repair_that_cannot_save_opens_the_ledger_as_it_was) {
@@ -620,16 +623,69 @@ Test(ledger_copier, a_marker_survives_its_text) {
     struct prng prng;
     prng_init(&prng, 94);
     for (unsigned round = 0; round < 1000; round++) {
-        struct ledger_marker marker = {1 + round % LEDGER_MARKER_DROP, .stays_paused = round % 3};
+        struct ledger_marker marker = {1 + round % LEDGER_MARKER_DROP, .stays_paused = round % 3,
+                                       .is_renewed = round % 2};
         if (round % 5) marker.source = prng_next(&prng);
         if (round % 7) marker.moment = prng_next(&prng);
         struct slice text = ledger_marker_encode(&rig.arena, &marker);
         const struct ledger_marker read = ledger_marker_decode(text);
         cr_assert(read.kind == marker.kind && read.source == marker.source &&
-                  read.moment == marker.moment && read.stays_paused == marker.stays_paused);
+                  read.moment == marker.moment && read.stays_paused == marker.stays_paused &&
+                  read.is_renewed == marker.is_renewed);
         text.len--;
         cr_assert_eq(ledger_marker_decode(text).kind, LEDGER_MARKER_UNKNOWN);
     }
+}
+
+static bool is_abandoned(void) {
+    const struct rig_rows all = rig_scan(PREFIX);
+    if (all.count == 0 || !slice_equal(all.rows->key, PREFIX)) return false;
+    const struct range_row row = *all.rows;
+    const struct ledger_marker marker = ledger_marker_decode(row.value);
+    rig_put(SLICE_LITERAL("clock"), SLICE_EMPTY);
+    rig_await();
+    return ledger_marker_is_abandoned(&marker, row.version,
+                                      rig_scan(SLICE_LITERAL("clock")).rows->version);
+}
+
+static void wait_and_watch(void) {
+    rig_wait_ms(LEDGER_MARKER_ABANDONED_AFTER_MS / 4, false);
+    cr_assert(!is_abandoned());
+}
+
+static enum ledger_read save_in_parts(void *ctx, struct buf *error) {
+    static unsigned parts;
+    return ++parts < 10 ? LEDGER_READ_ROW : LEDGER_READ_END;
+}
+
+Test(ledger_copier, a_slow_run_never_counts_as_dead) {
+    book_the_past();
+    const char *before = view();
+    forge("a:ada/available", "7");
+    between_polls = wait_and_watch;
+    succeed(TASK(GO_BACK, .batch_rows = 5, .save = save_in_parts));
+    succeed(TASK(DROP, .batch_rows = 5));
+    cr_assert(strstr(notes, "the version before"));
+    succeed(TASK(IMPORT, .batch_rows = 5));
+    expect(view(), before);
+    book_a_draft();
+    succeed(TASK(DISCARD, .batch_rows = 1));
+    succeed(TASK(PAUSE, .batch_rows = 1));
+}
+
+Test(ledger_copier, only_a_run_that_has_promised_renewals_counts_as_dead) {
+    book_the_past();
+    expect(run_until(TASK(GO_BACK, .cluster_version = 9), 3), KILLED);
+    rig_wait_ms(2 * LEDGER_MARKER_ABANDONED_AFTER_MS, false);
+    cr_assert(has_marker() && !is_abandoned());
+    expect(run_until(TASK(GO_BACK), 1), KILLED);
+    cr_assert(!is_abandoned());
+    rig_wait_ms(2 * LEDGER_MARKER_ABANDONED_AFTER_MS, false);
+    cr_assert(is_abandoned());
+    succeed(TASK(GO_BACK));
+    succeed(TASK(PAUSE));
+    rig_wait_ms(2 * LEDGER_MARKER_ABANDONED_AFTER_MS, false);
+    cr_assert(!is_abandoned());
 }
 
 /* ---- card payments ---- */
