@@ -106,12 +106,9 @@ cmd_sources = files(
   'local/demo_cluster.c',
   'local/dev_cluster.c',
   'rows/csv_columns.c',
-  'rows/csv_header.c',
-  'rows/csv_record.c',
   'rows/csv_table.c',
   'rows/csv_whole.c',
   'rows/decrypt.c',
-  'rows/encoding.c',
   'rows/etcd_row.c',
   'rows/export_check.c',
   'rows/export_file.c',
@@ -120,11 +117,8 @@ cmd_sources = files(
   'rows/json_row.c',
   'rows/key_prefix.c',
   'rows/key_repeats.c',
-  'rows/line_reader.c',
   'rows/mongo_id.c',
   'rows/row_reader.c',
-  'rows/temporary.c',
-  'rows/text.c',
   'shell/shell.c',
   'shell/shell_child.c',
   'shell/shell_complete.c',
@@ -151,6 +145,7 @@ endif
 
 cmd_deps = [base_dep, storage_dep, storage_rocksdb_dep, router_dep, placement_dep, rpc_dep, http_dep, bench_dep, library_dep]
 cmd_deps += [rpc_backup_dep, rpc_gateway_dep, etcd_json_dep, etcd_import_dep, program_dep, console_dep, server_dep]
+cmd_deps += [text_dep, ledger_files_dep]
 cmd_deps += dependency('libedit').partial_dependency(link_args: true, links: true)
 cmd_lib = static_library('cmd', cmd_sources,
   implicit_include_directories: false,

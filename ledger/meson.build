@@ -78,3 +78,5 @@ ledger_lib = static_library('ledger', ledger_sources,
   implicit_include_directories: false, include_directories: root_inc,
   dependencies: [router_dep, dependency('libcrypto', version: '>=3.0', include_type: 'system')])
 ledger_dep = declare_dependency(link_with: ledger_lib, dependencies: router_dep)
+
+subdir('files')

@@ -4,7 +4,7 @@
 #include <openssl/evp.h>
 #include <unistd.h>
 
-#include "program/byte_order_mark.h"
+#include "base/text/byte_order_mark.h"
 #include "rpc/security/login/password.h"
 
 /* Without one, OpenSSL would take what is meant for the command from standard input. */

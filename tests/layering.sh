@@ -7,7 +7,7 @@ cd "${1:-$(dirname "$0")/..}"
 
 folders="base raft storage txn range router leases ledger placement rpc backup etcd clients bench program console server cmd"
 # Libraries inside of a folder, with dependencies of their own.
-inner_folders="raft/host placement/plan backup/io etcd/kv etcd/lock etcd/server etcd/json etcd/import bench/etcd_client"
+inner_folders="raft/host ledger/files placement/plan backup/io etcd/kv etcd/lock etcd/server etcd/json etcd/import bench/etcd_client"
 
 # What each folder may include besides itself.
 allowed_for() {
@@ -24,6 +24,7 @@ allowed_for() {
     rpc) echo range router leases ledger placement placement/plan raft raft/host txn storage base ;;
     backup) echo ledger placement router range txn storage base ;;
     leases | ledger | etcd) echo router range txn storage base ;;
+    ledger/files) echo ledger txn storage base ;;
     backup/io) echo rpc backup "$(allowed_for rpc)" ;;
     etcd/kv | etcd/lock) echo etcd leases router range txn storage base ;;
     etcd/server | etcd/json) echo etcd etcd/kv etcd/lock etcd/server rpc "$(allowed_for rpc)" ;;

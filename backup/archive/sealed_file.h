@@ -6,8 +6,9 @@
 #define FLOTILLA_BACKUP_ARCHIVE_SEALED_FILE_H
 
 #include "backup/archive/block.h"
+#include "base/text/encoding.h"
 
-#define BACKUP_SEALED_FILE_MARK "flotilla-encrypted-file-1"
+#define BACKUP_SEALED_FILE_MARK ENCODING_ENCRYPTED_MARK
 
 /* Replaces `file`. No two files of a key may have the same id. */
 void backup_sealed_file_make(const struct backup_key *key, const uint8_t id[BACKUP_ID_BYTES],

@@ -9,12 +9,12 @@
 #include <unistd.h>
 
 #include "base/config/config_text.h"
+#include "base/text/line_reader.h"
 #include "clients/c/flotilla.h"
 #include "cmd/commands.h"
 #include "cmd/kv/consent.h"
 #include "cmd/kv/kv.h"
 #include "cmd/kv/write_parts.h"
-#include "cmd/rows/line_reader.h"
 #include "program/output.h"
 #include "program/signals.h"
 #include "program/stop_deadline.h"

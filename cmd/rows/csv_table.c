@@ -1,8 +1,8 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/text/line_reader.h"
 #include "cmd/rows/csv.h"
-#include "cmd/rows/line_reader.h"
 
 /* ---- the first lines ---- */
 

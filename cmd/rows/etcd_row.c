@@ -2,8 +2,8 @@
 
 #include <ctype.h>
 
+#include "base/text/byte_order_mark.h"
 #include "etcd/import/answers.h"
-#include "program/byte_order_mark.h"
 
 static const cJSON *member(const cJSON *object, const char *name) {
     return cJSON_GetObjectItemCaseSensitive(object, name);

@@ -4,8 +4,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text/temporary.h"
 #include "cmd/cli/progress.h"
-#include "cmd/rows/temporary.h"
 
 static enum status open_copy(struct export_check *check, struct buf *error) {
     int fd;

@@ -12,9 +12,9 @@
 #ifndef FLOTILLA_CMD_ROWS_ROW_READER_H
 #define FLOTILLA_CMD_ROWS_ROW_READER_H
 
+#include "base/text/line_reader.h"
 #include "cmd/rows/csv.h"
 #include "cmd/rows/export_frame.h"
-#include "cmd/rows/line_reader.h"
 
 enum row_format {
     ROW_FORMAT_ANY,          /* JSON, unless the first line is a table's header */

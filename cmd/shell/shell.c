@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/text/line_reader.h"
 #include "cmd/admin/admin.h"
 #include "cmd/commands.h"
-#include "cmd/rows/line_reader.h"
 #include "cmd/shell/shell.h"
 #include "program/common.h"
 #include "program/key_form.h"

@@ -9,12 +9,12 @@
 
 #include "base/codec.h"
 #include "base/prng.h"
-#include "cmd/ledger/import/date.h"
-#include "cmd/ledger/import/number.h"
-#include "cmd/ledger/import/reader.h"
+#include "base/text/text.h"
 #include "cmd/ledger/import/sorter.h"
 #include "cmd/moment.h"
-#include "cmd/rows/text.h"
+#include "ledger/files/date.h"
+#include "ledger/files/number.h"
+#include "ledger/files/reader.h"
 #include "storage/mvcc.h"
 
 /* ---- amounts ---- */

@@ -3,10 +3,10 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "cmd/ledger/import/date.h"
-#include "cmd/ledger/import/number.h"
-#include "cmd/ledger/import/reader.h"
-#include "cmd/rows/text.h"
+#include "base/text/text.h"
+#include "ledger/files/date.h"
+#include "ledger/files/number.h"
+#include "ledger/files/reader.h"
 #include "ledger/rows/rows.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -21,7 +21,7 @@ fuzz_targets = [
   ['json_row', [cmd_dep]],
   ['key_form', [cmd_dep]],
   ['lease_rows', [leases_dep]],
-  ['ledger_import', [cmd_dep]],
+  ['ledger_import', [ledger_files_dep]],
   ['ledger_rows', [ledger_dep]],
   ['maintenance', [range_dep, placement_dep, memory_engine_dep]],
   ['moment', [cmd_dep]],

@@ -1,7 +1,7 @@
 #include "cmd/ledger/import/clues.h"
 
 #include "base/memory.h"
-#include "cmd/ledger/import/scan.h"
+#include "ledger/files/scan.h"
 
 /* The rows whose value in one column casts doubt on the reading. */
 struct doubt {

@@ -10,12 +10,12 @@
 #include "base/assert.h"
 #include "base/config/config_text.h"
 #include "base/memory.h"
+#include "base/text/text.h"
 #include "cmd/ledger/group.h"
 #include "cmd/ledger/import/decisions.h"
 #include "cmd/ledger/import/job.h"
-#include "cmd/ledger/import/scan.h"
 #include "cmd/moment.h"
-#include "cmd/rows/text.h"
+#include "ledger/files/scan.h"
 
 #define SORTER_MEMORY_BYTES (32U << 20)
 #define ID_PREFIX_BYTES_MAX 64U

@@ -15,11 +15,11 @@
 #define FLOTILLA_CMD_LEDGER_IMPORT_JOB_H
 
 #include "base/containers/hashmap.h"
-#include "cmd/ledger/import/date.h"
-#include "cmd/ledger/import/number.h"
-#include "cmd/ledger/import/reader.h"
 #include "cmd/ledger/import/sorter.h"
 #include "cmd/ledger/session.h"
+#include "ledger/files/date.h"
+#include "ledger/files/number.h"
+#include "ledger/files/reader.h"
 
 /* For "%.*s". */
 #define IMPORT_TEXT(slice) (int)(slice).len, (slice).len > 0 ? (const char *)(slice).data : ""

@@ -10,8 +10,8 @@
 #include "base/codec.h"
 #include "base/numbers.h"
 #include "cmd/ledger/import/job.h"
-#include "cmd/ledger/import/scan.h"
 #include "cmd/ledger/import/summaries.h"
+#include "ledger/files/scan.h"
 
 #define SHOWN_BYTES_MAX 60U
 #define REMARKS_SHOWN_MAX 20U

@@ -3,8 +3,8 @@
 
 #include "cmd/ledger/decimal.h"
 #include "cmd/ledger/import/job.h"
-#include "cmd/ledger/import/scan.h"
 #include "cmd/moment.h"
+#include "ledger/files/scan.h"
 #include "storage/mvcc.h"
 
 #define DAY_BYTES 10

@@ -9,7 +9,7 @@
 #include "base/containers/arena.h"
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "cmd/rows/temporary.h"
+#include "base/text/temporary.h"
 
 #define CHUNK_BYTES 65536U
 #define LENGTH_BYTES sizeof(uint16_t)

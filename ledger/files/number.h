@@ -5,8 +5,8 @@
  *
  * A text may have a reading with a decimal point, one with a decimal comma, or both. Nothing is
  * ever rounded. The functions that return a text return NULL, or what is wrong. */
-#ifndef FLOTILLA_CMD_LEDGER_IMPORT_NUMBER_H
-#define FLOTILLA_CMD_LEDGER_IMPORT_NUMBER_H
+#ifndef FLOTILLA_LEDGER_FILES_NUMBER_H
+#define FLOTILLA_LEDGER_FILES_NUMBER_H
 
 #include "base/slice.h"
 #include "txn/number.h"

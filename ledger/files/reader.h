@@ -3,15 +3,15 @@
  *
  * A line of CSV without a date is a remark if it has no digit or begins like "Total". One without
  * an amount too is a remark below the last row. So only a second pass tells all that is wrong. */
-#ifndef FLOTILLA_CMD_LEDGER_IMPORT_READER_H
-#define FLOTILLA_CMD_LEDGER_IMPORT_READER_H
+#ifndef FLOTILLA_LEDGER_FILES_READER_H
+#define FLOTILLA_LEDGER_FILES_READER_H
 
 #include "base/containers/arena.h"
-#include "cmd/ledger/import/columns.h"
-#include "cmd/ledger/import/json_line.h"
-#include "cmd/ledger/import/words.h"
-#include "cmd/rows/csv.h"
-#include "cmd/rows/line_reader.h"
+#include "base/text/csv.h"
+#include "base/text/line_reader.h"
+#include "ledger/files/columns.h"
+#include "ledger/files/json_line.h"
+#include "ledger/files/words.h"
 
 #define IMPORT_COLUMNS_MAX 256U
 

@@ -1,6 +1,6 @@
-#include "cmd/ledger/import/number.h"
+#include "ledger/files/number.h"
 
-#include "cmd/ledger/import/scan.h"
+#include "ledger/files/scan.h"
 #include "ledger/limits.h"
 
 /* ---- signs ---- */

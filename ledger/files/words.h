@@ -1,6 +1,6 @@
 /* The words with which exports describe their columns and rows. */
-#ifndef FLOTILLA_CMD_LEDGER_IMPORT_WORDS_H
-#define FLOTILLA_CMD_LEDGER_IMPORT_WORDS_H
+#ifndef FLOTILLA_LEDGER_FILES_WORDS_H
+#define FLOTILLA_LEDGER_FILES_WORDS_H
 
 #include "base/slice.h"
 

@@ -1,6 +1,6 @@
 /* Files in TMPDIR that have no name, and so vanish however the command ends. IO has a sentence. */
-#ifndef FLOTILLA_CMD_ROWS_TEMPORARY_H
-#define FLOTILLA_CMD_ROWS_TEMPORARY_H
+#ifndef FLOTILLA_BASE_TEXT_TEMPORARY_H
+#define FLOTILLA_BASE_TEXT_TEMPORARY_H
 
 #include "base/slice.h"
 #include "base/status.h"

@@ -1,13 +1,13 @@
-#include "cmd/ledger/import/reader.h"
+#include "ledger/files/reader.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <unistd.h>
 
 #include "base/config/config_text.h"
-#include "cmd/ledger/import/date.h"
-#include "cmd/ledger/import/number.h"
-#include "cmd/ledger/import/scan.h"
+#include "ledger/files/date.h"
+#include "ledger/files/number.h"
+#include "ledger/files/scan.h"
 
 #define LINE_BYTES_MAX (1U << 20)
 

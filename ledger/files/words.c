@@ -1,9 +1,9 @@
-#include "cmd/ledger/import/words.h"
+#include "ledger/files/words.h"
 
 #include <ctype.h>
 
-#include "cmd/ledger/import/columns.h"
-#include "cmd/ledger/import/scan.h"
+#include "ledger/files/columns.h"
+#include "ledger/files/scan.h"
 
 static bool is_in_word(uint8_t byte) {
     return scan_is_letter(byte) || byte == '$';

@@ -5,8 +5,8 @@
  *
  * A text may have a reading in several formats. A year of two digits lies in 1971 to 2070. The
  * functions that return a text return NULL, or what is wrong. */
-#ifndef FLOTILLA_CMD_LEDGER_IMPORT_DATE_H
-#define FLOTILLA_CMD_LEDGER_IMPORT_DATE_H
+#ifndef FLOTILLA_LEDGER_FILES_DATE_H
+#define FLOTILLA_LEDGER_FILES_DATE_H
 
 #include "base/slice.h"
 

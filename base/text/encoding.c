@@ -1,4 +1,4 @@
-#include "cmd/rows/encoding.h"
+#include "base/text/encoding.h"
 
 #include <errno.h>
 #include <iconv.h>

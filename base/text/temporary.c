@@ -1,4 +1,4 @@
-#include "cmd/rows/temporary.h"
+#include "base/text/temporary.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 /* One line of JSON, prepared so that it can be read like the rows of a table. */
-#ifndef FLOTILLA_CMD_LEDGER_IMPORT_JSON_LINE_H
-#define FLOTILLA_CMD_LEDGER_IMPORT_JSON_LINE_H
+#ifndef FLOTILLA_LEDGER_FILES_JSON_LINE_H
+#define FLOTILLA_LEDGER_FILES_JSON_LINE_H
 
 #include "base/json.h"
 

@@ -1,4 +1,4 @@
-#include "cmd/rows/text.h"
+#include "base/text/text.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/rows/encoding.h"
-#include "cmd/rows/temporary.h"
+#include "base/text/encoding.h"
+#include "base/text/temporary.h"
 
 #define CHUNK_BYTES 65536U
 #define CHARACTER_BYTES_MAX 4U

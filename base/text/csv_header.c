@@ -1,6 +1,6 @@
 #include <strings.h>
 
-#include "cmd/rows/csv.h"
+#include "base/text/csv.h"
 
 uint8_t csv_declared_delimiter(struct slice line) {
     const struct slice word = SLICE_LITERAL("sep=");

@@ -1,7 +1,7 @@
 /* What the columns of a file mean, by their usual names or by those that the user gives. In a name,
  * the case, blanks, punctuation and a remark in brackets do not count. */
-#ifndef FLOTILLA_CMD_LEDGER_IMPORT_COLUMNS_H
-#define FLOTILLA_CMD_LEDGER_IMPORT_COLUMNS_H
+#ifndef FLOTILLA_LEDGER_FILES_COLUMNS_H
+#define FLOTILLA_LEDGER_FILES_COLUMNS_H
 
 #include "base/slice.h"
 

@@ -1,10 +1,13 @@
 /* What the first bytes of an input show, and the conversion of text to UTF-8. Encodings have the
  * names of iconv. */
-#ifndef FLOTILLA_CMD_ROWS_ENCODING_H
-#define FLOTILLA_CMD_ROWS_ENCODING_H
+#ifndef FLOTILLA_BASE_TEXT_ENCODING_H
+#define FLOTILLA_BASE_TEXT_ENCODING_H
 
 #include "base/slice.h"
 #include "base/status.h"
+
+/* The first line of an encrypted file. It is stored. */
+#define ENCODING_ENCRYPTED_MARK "flotilla-encrypted-file-1"
 
 /* These look at so many bytes, and return a static text or NULL. */
 #define ENCODING_START_BYTES 4U

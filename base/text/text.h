@@ -1,6 +1,6 @@
 /* Makes any input a file of UTF-8 that can be read more than once. */
-#ifndef FLOTILLA_CMD_ROWS_TEXT_H
-#define FLOTILLA_CMD_ROWS_TEXT_H
+#ifndef FLOTILLA_BASE_TEXT_TEXT_H
+#define FLOTILLA_BASE_TEXT_TEXT_H
 
 #include "base/slice.h"
 #include "base/status.h"

@@ -1,10 +1,9 @@
-#include "cmd/rows/line_reader.h"
+#include "base/text/line_reader.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <unistd.h>
 
-#include "backup/archive/sealed_file.h"
 #include "base/assert.h"
 
 #define CHUNK_BYTES 65536u
@@ -90,7 +89,7 @@ static enum status check_first_line(struct slice line, bool has_end, struct buf 
                    encoding);
     else if (slice_has_prefix(line, SLICE_LITERAL("\x1f\x8b")))
         buf_printf(error, "the input is compressed; pipe it through `zcat`");
-    else if (slice_equal(line, SLICE_LITERAL(BACKUP_SEALED_FILE_MARK)))
+    else if (slice_equal(line, SLICE_LITERAL(ENCODING_ENCRYPTED_MARK)))
         buf_printf(error, "the input is an encrypted archive; import it with --key-file");
     else if (!has_end && line.len > 0 && memchr(line.data, '\r', line.len))
         buf_printf(error, "the lines end with CR alone; convert them with `tr '\\r' '\\n'`");

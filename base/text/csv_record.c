@@ -1,4 +1,4 @@
-#include "cmd/rows/csv.h"
+#include "base/text/csv.h"
 
 /* The part of a line that has not been read. */
 struct cursor {

@@ -1,13 +1,13 @@
 /* The lines of a text file or a pipe, as editors save them: a line ends with LF or CRLF, the last
  * one perhaps with neither. A byte order mark of UTF-8 is skipped at the start of any line, since
  * files get joined. It holds the longest line and one chunk, however long the input is. */
-#ifndef FLOTILLA_CMD_LINE_READER_H
-#define FLOTILLA_CMD_LINE_READER_H
+#ifndef FLOTILLA_BASE_TEXT_LINE_READER_H
+#define FLOTILLA_BASE_TEXT_LINE_READER_H
 
 #include "base/slice.h"
 #include "base/status.h"
-#include "cmd/rows/encoding.h"
-#include "program/byte_order_mark.h"
+#include "base/text/byte_order_mark.h"
+#include "base/text/encoding.h"
 
 struct line_reader {
     /* Set by the owner; the rest begins as zeros. */

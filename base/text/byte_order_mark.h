@@ -1,6 +1,6 @@
 /* The byte order mark of UTF-8, which some editors put at the start of a file. */
-#ifndef FLOTILLA_PROGRAM_BYTE_ORDER_MARK_H
-#define FLOTILLA_PROGRAM_BYTE_ORDER_MARK_H
+#ifndef FLOTILLA_BASE_TEXT_BYTE_ORDER_MARK_H
+#define FLOTILLA_BASE_TEXT_BYTE_ORDER_MARK_H
 
 #include "base/slice.h"
 

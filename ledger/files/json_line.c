@@ -1,10 +1,10 @@
-#include "cmd/ledger/import/json_line.h"
+#include "ledger/files/json_line.h"
 
 #include <ctype.h>
 
 #include "base/assert.h"
 #include "base/config/config_text.h"
-#include "cmd/ledger/import/scan.h"
+#include "ledger/files/scan.h"
 #include "storage/moment_text.h"
 #include "txn/number.h"
 

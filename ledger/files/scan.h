@@ -1,6 +1,6 @@
 /* Takes words and digits off the front of a text. */
-#ifndef FLOTILLA_CMD_LEDGER_IMPORT_SCAN_H
-#define FLOTILLA_CMD_LEDGER_IMPORT_SCAN_H
+#ifndef FLOTILLA_LEDGER_FILES_SCAN_H
+#define FLOTILLA_LEDGER_FILES_SCAN_H
 
 #include <strings.h>
 

@@ -1,9 +1,9 @@
-#include "cmd/ledger/import/date.h"
+#include "ledger/files/date.h"
 
 #include <time.h>
 
 #include "base/assert.h"
-#include "cmd/ledger/import/scan.h"
+#include "ledger/files/scan.h"
 #include "ledger/limits.h"
 
 #define DAY_S 86400

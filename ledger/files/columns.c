@@ -1,6 +1,6 @@
-#include "cmd/ledger/import/columns.h"
+#include "ledger/files/columns.h"
 
-#include "cmd/ledger/import/scan.h"
+#include "ledger/files/scan.h"
 
 /* Appends the sentence, and is false. */
 #define REJECT(error, ...) (buf_printf(error, __VA_ARGS__), false)
