@@ -1,5 +1,7 @@
 #include "cmd/ledger/import/clues.h"
 
+#include <inttypes.h>
+
 #include "base/memory.h"
 #include "ledger/files/scan.h"
 
@@ -15,6 +17,8 @@ struct column {
     struct doubt unsettled, other; /* the column's topic tells what the other doubt is */
     struct buf first_value;
     bool has_settled, has_other_statuses; /* than the first one in doubt */
+    bool has_texts, has_several_texts;    /* of an unknown column: values that cast no doubt */
+    bool has_usual_status;                /* among its unsettled values */
     uint64_t fitting_signs;
     struct doubt positive_purchases;
     bool has_negative_payment;
@@ -84,15 +88,26 @@ static bool is_yes(struct slice value) {
     return scan_is_among(value, "true,t,yes,y,1,x,ja,wahr,oui");
 }
 
+static bool is_usual_status(struct slice value) {
+    return import_words_include(value, "pending,failed,declined,processing,scheduled,authorized,"
+                                       "authorised,draft,error,not,requires,awaiting");
+}
+
 static bool is_unsettled(enum import_topic topic, struct slice value) {
     if (topic == IMPORT_ABOUT_FAILURE && is_yes(value)) return true;
     if (topic == IMPORT_ABOUT_SUCCESS && scan_is_among(value, "false,f,no,n,nein,falsch,non"))
         return true;
-    if ((topic == IMPORT_ABOUT_STATUS || topic == IMPORT_ABOUT_STATE) &&
-        import_words_include(value, "pending,failed,declined,processing,scheduled,authorized,"
-                                    "authorised,draft,error,not,requires,awaiting"))
+    if ((topic == IMPORT_ABOUT_STATUS || topic == IMPORT_ABOUT_STATE) && is_usual_status(value))
         return true;
     return import_words_say_unsettled(value);
+}
+
+static void take_text(struct column *column, struct slice text) {
+    if (column->has_several_texts && column->has_settled) return;
+    column->has_settled |= import_words_say_settled(text);
+    if (!column->has_texts) buf_assign(&column->first_value, text);
+    column->has_several_texts |= !slice_equal(text, slice_from_buf(&column->first_value));
+    column->has_texts = true;
 }
 
 /* Whether it is not known to mean settled. */
@@ -141,6 +156,9 @@ static bool casts_doubt(struct import_clues *clues, size_t index, const struct i
     case IMPORT_ABOUT_ACCOUNT:
         if (column->first_value.len == 0) buf_assign(&column->first_value, value);
         return clues->job->account && !slice_equal(value, slice_from_buf(&column->first_value));
+    case IMPORT_ABOUT_ANYTHING:
+        take_text(column, value);
+        return false;
     default:
         return false;
     }
@@ -160,11 +178,13 @@ void import_clues_take(struct import_clues *clues, const struct import_row *row)
         const struct slice value = import_reader_field(reader, i);
         if (value.len == 0) continue;
         if (moves && is_unsettled(reader->topics[i], value) &&
-            !import_reader_selects(reader, IMPORT_ONLY, i))
+            !import_reader_selects(reader, IMPORT_ONLY, i)) {
             note(&column->unsettled, row, value);
-        else if ((moves || reader->topics[i] == IMPORT_ABOUT_FEE) &&
-                 casts_doubt(clues, i, row, value))
+            column->has_usual_status |= is_usual_status(value);
+        } else if ((moves || reader->topics[i] == IMPORT_ABOUT_FEE) &&
+                   casts_doubt(clues, i, row, value)) {
             note(&column->other, row, value);
+        }
     }
 }
 
@@ -194,6 +214,10 @@ static bool are_signs_open(const struct import_job *job) {
            job->forms.unmarked != IMPORT_UNMARKED_CREDIT;
 }
 
+static const char on_fee[] = "and that fee would be lost; book it with --fee-column '@' "
+                             "--fee-account ACCOUNT, and add --fee-included if the amounts are net "
+                             "of it";
+
 /* In advice, @ stands for the column's name, and # for the value. NULL: the doubt is unfounded. */
 static const char *advice_on(const struct import_clues *clues, size_t index) {
     static const char on_status[] = "which may not mean settled; leave such rows out with --except "
@@ -214,8 +238,7 @@ static const char *advice_on(const struct import_clues *clues, size_t index) {
                "have no signs, --negate if theirs are reversed, or --unmarked credit if "
                "positive amounts are money in";
     case IMPORT_ABOUT_FEE:
-        return "and that fee would be lost; book it with --fee-column '@' --fee-account ACCOUNT, "
-               "and add --fee-included if the amounts are net of it";
+        return on_fee;
     case IMPORT_ABOUT_REFUND:
         if (forms->has_refund_rows) return NULL;
         return "so money went back on a date that the row does not give; export the refunds as "
@@ -242,9 +265,8 @@ static void append_quoted(struct buf *out, struct slice text) {
     }
 }
 
-static void refuse(struct import_job *job, size_t index, const struct doubt *doubt,
-                   const char *advice) {
-    const struct slice name = job->reader.header[index], value = slice_from_buf(&doubt->value);
+static void refuse_clue(struct import_job *job, struct import_clue clue, const char *advice) {
+    const struct slice name = job->reader.header[clue.column], value = clue.value;
     struct buf text = {0};
     for (; *advice; advice++) {
         if (*advice == '@' || *advice == '#')
@@ -252,9 +274,20 @@ static void refuse(struct import_job *job, size_t index, const struct doubt *dou
         else
             buf_append_byte(&text, (uint8_t)*advice);
     }
-    import_job_refuse(job, doubt->line, "'%.*s' is '%.*s', %s", IMPORT_TEXT(name),
-                      IMPORT_TEXT(value), buf_text(&text));
+    import_job_refuse(job, clue.line, "'%.*s' is '%.*s', %s", IMPORT_TEXT(name), IMPORT_TEXT(value),
+                      buf_text(&text));
     buf_done(&text);
+}
+
+static struct import_clue clue_of(const struct import_job *job, size_t index,
+                                  const struct doubt *doubt) {
+    return (struct import_clue){index, doubt->line,
+                                arena_copy(&job->session->arena, slice_from_buf(&doubt->value))};
+}
+
+static void refuse(struct import_job *job, size_t index, const struct doubt *doubt,
+                   const char *advice) {
+    refuse_clue(job, clue_of(job, index, doubt), advice);
 }
 
 /* A word that the whole file has sets no rows apart. In a history, it is that for "settled".
@@ -276,10 +309,27 @@ static void warn_of_status(const struct import_job *job, size_t index, const str
                          IMPORT_TEXT(slice_from_buf(&doubt->value)));
 }
 
+/* Under an unknown heading, a word such as "Void" is a status only in the company of statuses. */
+static bool has_notes(const struct import_clues *clues, size_t index) {
+    const struct column *column = &clues->columns[index];
+    return clues->job->reader.topics[index] == IMPORT_ABOUT_ANYTHING && column->has_texts &&
+           !column->has_settled && (column->has_several_texts || !column->has_usual_status);
+}
+
+static void warn_of_note(const struct import_job *job, size_t index, const struct doubt *doubt) {
+    common_complain_text(job->session->command,
+                         "warning: %s, line %" PRIu64 ": '%.*s' is '%.*s', which is taken for a "
+                         "note, so the row counts",
+                         job->name, doubt->line, IMPORT_TEXT(job->reader.header[index]),
+                         IMPORT_TEXT(slice_from_buf(&doubt->value)));
+}
+
 static void judge_column(const struct import_clues *clues, size_t index) {
     struct import_job *job = clues->job;
     const struct column *column = &clues->columns[index];
-    if (column->unsettled.count > 0)
+    if (column->unsettled.count > 0 && has_notes(clues, index))
+        warn_of_note(job, index, &column->unsettled);
+    else if (column->unsettled.count > 0)
         refuse(job, index, &column->unsettled,
                "so this money may never have moved; leave such rows out with --except '@=#', or "
                "list the values that count in --only '@=A,B'");
@@ -292,6 +342,8 @@ static void judge_column(const struct import_clues *clues, size_t index) {
     if (is_left_to_balances(clues, &column->other)) {
         if (job->reader.topics[index] == IMPORT_ABOUT_FEE)
             job->forms.unbooked_fees = job->reader.header[index];
+    } else if (advice == on_fee && job->reader.columns.shape == IMPORT_LEGS) {
+        job->leg_fee = clue_of(job, index, &column->other);
     } else if (has_one_plain_status(clues, index)) {
         warn_of_status(job, index, &column->other);
     } else {
@@ -304,4 +356,18 @@ bool import_clues_judge(const struct import_clues *clues) {
     for (size_t i = 0; i < clues->job->reader.header_count; i++)
         judge_column(clues, i);
     return clues->job->refused == refused;
+}
+
+void import_clues_judge_leg_fee(struct import_job *job) {
+    const struct import_clue fee = job->leg_fee;
+    if (fee.line == 0 || job->refused > 0) return;
+    if (!job->has_third_leg) {
+        refuse_clue(job, fee, on_fee);
+        return;
+    }
+    common_complain_text(job->session->command,
+                         "warning: %s, line %" PRIu64 ": '%.*s' is '%.*s'; the legs balance, so "
+                         "they are taken to include that fee",
+                         job->name, fee.line, IMPORT_TEXT(job->reader.header[fee.column]),
+                         IMPORT_TEXT(fee.value));
 }

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/text/text.h"
 #include "cmd/ledger/group.h"
+#include "cmd/ledger/import/clues.h"
 #include "cmd/ledger/import/decisions.h"
 #include "cmd/ledger/import/job.h"
 #include "cmd/moment.h"
@@ -352,6 +353,7 @@ static int prepare_file(const struct options *options, struct import_job *job) {
     if (exit_code == CMD_OK) exit_code = read_file(options, job);
     (void)close(text.fd); /* only read from */
     if (exit_code == CMD_OK) exit_code = import_make_transfers(job);
+    if (exit_code == CMD_OK) import_clues_judge_leg_fee(job);
     if (exit_code == CMD_OK) exit_code = import_check_balances(job);
     if (exit_code != CMD_OK || job->transfer_count + job->refused > 0) return exit_code;
     common_complain_text(job->session->command, "%s has no transfers", job->name);

@@ -68,6 +68,13 @@ struct import_forms {
         unbooked_fees; /* their column; the balances must prove that amounts include them */
 };
 
+/* The first value of a column that casts doubt on the reading. */
+struct import_clue {
+    size_t column;
+    uint64_t line; /* 0: there is none */
+    struct slice value;
+};
+
 struct import_job {
     struct ledger_session *session;
     const char *name; /* of the input */
@@ -99,7 +106,9 @@ struct import_job {
     struct slice unsealed_ids[IMPORT_ACCOUNTS_SHOWN_MAX]; /* the first of those */
     uint64_t first_ms, last_ms;
     uint64_t unselected_rows;
-    bool has_opening; /* among its transfers */
+    struct import_clue leg_fee; /* a fee beside a leg, which no flag books */
+    bool has_third_leg;         /* some transfer has more than two rows */
+    bool has_opening;           /* among its transfers */
     bool has_closing;
     txn_amount closing; /* what the balance column implies for the time after the last row */
 };

@@ -172,6 +172,7 @@ static const char *sum_rows(const struct group *group, struct legs *sums) {
 static enum status end_legs(struct group *group) {
     struct legs sums;
     if (group->count == 0 || group->first.other || group->is_refused) return STATUS_OK;
+    group->job->has_third_leg |= group->count > 2;
     const char *wrong = sum_rows(group, &sums);
     const struct ledger_transfer content = {.id = group->first.id,
                                             .data = slice_from_buf(&group->data),

@@ -189,6 +189,18 @@ class Styles(unittest.TestCase):
             rows = f"Date,Amount,{head}\n2024-01-01,9.00,{first}\n2024-01-02,-2.00,{second}\n"
             self.assertEqual(self.closing(rows, *GIRO)["giro"], 700)
 
+    def test_a_fee_among_the_legs_and_a_word_among_notes_only_warn(self) -> None:
+        legs = "id,date,account,amount,fee\n1,2024-01-01,bank,-50.00,\n1,2024-01-01,ada,{}\n".format
+        notes = ("date,from,to,amount,category\n2024-01-01,bank,ada,50.00,{}\n"
+                 "2024-01-02,ada,bank,1.00,{}\n").format
+        for text, warning in [(legs("49.00,1.00\n1,2024-01-01,fees,1.00,"), "include that fee"),
+                              (notes("Salary", "Void"), "taken for a note")]:
+            self.assertEqual(self.closing(text)["ada"], 4900)
+            self.assertIn(warning, self.ledger("import", "-", "--dry-run", text=text).stderr)
+        self.assertIn("that fee would be lost", self.refusal(legs("50.00,1.00")))
+        for pair in ("Paid", "Void"), ("", "Void"), ("Approved", "Declined"):
+            self.assertIn("may never have moved", self.refusal(notes(*pair)))
+
     def test_other_values_that_change_the_money_are_named(self) -> None:
         for head, first, second, flag, value in [
                 ("Amount Refunded", "2.00", "0", "--refund-rows", "true"),
