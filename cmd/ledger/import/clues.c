@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "cmd/ledger/import/choices.h"
 #include "ledger/files/scan.h"
 
 /* The rows whose value in one column casts doubt on the reading. */
@@ -15,6 +16,7 @@ struct doubt {
 
 struct column {
     struct doubt unsettled, other; /* the column's topic tells what the other doubt is */
+    struct doubt undone;           /* of a State: a value that no address has */
     struct buf first_value;
     bool has_settled, has_other_statuses; /* than the first one in doubt */
     bool has_texts, has_several_texts;    /* of an unknown column: values that cast no doubt */
@@ -51,6 +53,7 @@ void import_clues_free(struct import_clues *clues) {
         struct column *column = &clues->columns[i];
         buf_done(&column->unsettled.value);
         buf_done(&column->other.value);
+        buf_done(&column->undone.value);
         buf_done(&column->positive_purchases.value);
         buf_done(&column->first_value);
     }
@@ -110,6 +113,19 @@ static void take_text(struct column *column, struct slice text) {
     column->has_texts = true;
 }
 
+static bool is_in_doubt(enum import_topic topic, struct slice value) {
+    const bool is_status = topic == IMPORT_ABOUT_STATUS || topic == IMPORT_ABOUT_STATE;
+    return value.len > 0 &&
+           (is_unsettled(topic, value) || (is_status && !import_words_say_settled(value)));
+}
+
+/* One whole word, unlike "New York", and longer than a state's code. */
+static bool is_no_place(struct slice value) {
+    for (size_t i = 0; i < value.len; i++)
+        if (!scan_is_letter(value.data[i])) return false;
+    return value.len > 2 && import_words_doubt_settlement(value);
+}
+
 /* Whether it is not known to mean settled. */
 static bool take_status(struct column *column, struct slice status) {
     const bool is_settled = import_words_say_settled(status);
@@ -143,7 +159,9 @@ static bool casts_doubt(struct import_clues *clues, size_t index, const struct i
     struct column *column = &clues->columns[index];
     switch (clues->job->reader.topics[index]) {
     case IMPORT_ABOUT_STATUS:
+        return take_status(column, value);
     case IMPORT_ABOUT_STATE:
+        if (is_no_place(value)) note(&column->undone, row, value);
         return take_status(column, value);
     case IMPORT_ABOUT_TYPE:
         return take_type(clues, column, row, value);
@@ -214,14 +232,13 @@ static bool are_signs_open(const struct import_job *job) {
            job->forms.unmarked != IMPORT_UNMARKED_CREDIT;
 }
 
+static const char on_status[] = "which may not mean settled";
 static const char on_fee[] = "and that fee would be lost; book it with --fee-column '@' "
                              "--fee-account ACCOUNT, and add --fee-included if the amounts are net "
                              "of it";
 
 /* In advice, @ stands for the column's name, and # for the value. NULL: the doubt is unfounded. */
 static const char *advice_on(const struct import_clues *clues, size_t index) {
-    static const char on_status[] = "which may not mean settled; leave such rows out with --except "
-                                    "'@=#', or list the values that count in --only '@=A,B'";
     const struct import_forms *forms = &clues->job->forms;
     const struct column *column = &clues->columns[index];
     switch (clues->job->reader.topics[index]) {
@@ -290,6 +307,10 @@ static void refuse(struct import_job *job, size_t index, const struct doubt *dou
     refuse_clue(job, clue_of(job, index, doubt), advice);
 }
 
+static void ask(struct import_job *job, size_t index, const struct doubt *doubt, const char *why) {
+    import_choices_add(job, clue_of(job, index, doubt), why, is_in_doubt);
+}
+
 /* A word that the whole file has sets no rows apart. In a history, it is that for "settled".
  * Rows that are left out, and other files, may have another. */
 static bool has_one_plain_status(const struct import_clues *clues, size_t index) {
@@ -304,7 +325,7 @@ static bool has_one_plain_status(const struct import_clues *clues, size_t index)
 static void warn_of_status(const struct import_job *job, size_t index, const struct doubt *doubt) {
     common_complain_text(job->session->command,
                          "warning: %s: '%.*s' is '%.*s' in every row, which is taken to mean "
-                         "settled; compare the closing balance with the bank's",
+                         "settled",
                          job->name, IMPORT_TEXT(job->reader.header[index]),
                          IMPORT_TEXT(slice_from_buf(&doubt->value)));
 }
@@ -330,9 +351,10 @@ static void judge_column(const struct import_clues *clues, size_t index) {
     if (column->unsettled.count > 0 && has_notes(clues, index))
         warn_of_note(job, index, &column->unsettled);
     else if (column->unsettled.count > 0)
-        refuse(job, index, &column->unsettled,
-               "so this money may never have moved; leave such rows out with --except '@=#', or "
-               "list the values that count in --only '@=A,B'");
+        ask(job, index, &column->unsettled, "so this money may never have moved");
+    if (column->undone.count > 0 && column->has_other_statuses && !column->has_settled &&
+        !is_left_to_balances(clues, &column->undone))
+        ask(job, index, &column->undone, on_status);
     if (column->positive_purchases.count > 0 && column->has_negative_payment && are_signs_open(job))
         refuse(job, index, &column->positive_purchases,
                "but the account would receive the amount; give --negate for a card's statement, or "
@@ -346,6 +368,8 @@ static void judge_column(const struct import_clues *clues, size_t index) {
         job->leg_fee = clue_of(job, index, &column->other);
     } else if (has_one_plain_status(clues, index)) {
         warn_of_status(job, index, &column->other);
+    } else if (advice == on_status) {
+        ask(job, index, &column->other, on_status);
     } else {
         refuse(job, index, &column->other, advice);
     }

@@ -14,7 +14,8 @@ void import_clues_take(struct import_clues *clues, const struct import_row *row)
 /* Its amount, if that is not 0. */
 void import_clues_take_amount(struct import_clues *clues, const struct import_row *row,
                               const struct import_number *amount);
-/* Once the order of the rows is known. False: it has said which flags are needed. */
+/* Once the order of the rows is known. False: it has said which flags are needed. Doubts about
+ * which rows count become the job's choices instead (choices.h). */
 bool import_clues_judge(const struct import_clues *clues);
 /* Likewise. Whether types show that unmarked amounts are credits, or the balances will tell. */
 bool import_clues_explain_unmarked(const struct import_clues *clues);

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/text/text.h"
 #include "cmd/ledger/group.h"
+#include "cmd/ledger/import/choices.h"
 #include "cmd/ledger/import/clues.h"
 #include "cmd/ledger/import/decisions.h"
 #include "cmd/ledger/import/job.h"
@@ -19,12 +20,14 @@
 #include "ledger/files/scan.h"
 
 #define SORTER_MEMORY_BYTES (32U << 20)
+#define FILES_MAX 2000U
 #define ID_PREFIX_BYTES_MAX 64U
 
 struct options {
     struct kv_options kv;
     bool dry_run, seal, minor_units, major_units;
-    char *currency, *decimals, *account, *counter_account, *opening_balance, *id_prefix;
+    char *currency, *decimals, *account, *counter_account, *id_prefix;
+    char *opening_balance, *closing_balance;
     struct config_list outside, more_files;
     const struct command_args *args;
     char *decimal_mark, *date_format, *time_zone, *ambiguous_time, *order;
@@ -58,6 +61,9 @@ static const struct config_option option_table[] = {
          "the other side of each row of a statement; if it is new, it gets no floor"),
     TEXT("opening-balance", opening_balance,
          "with --account: its balance before the first row, such as 1200.50"),
+    OPTION_OF(struct options, "closing-balance", CONFIG_TEXT, closing_balance, "", "", 0, 0,
+              "with --account: the bank's balance after the last row; write nothing if it differs",
+              .flag_only = true),
     TEXT("id-prefix", id_prefix, "put this before each id, to keep those of two sources apart"),
     CHOICE("decimal-mark", decimal_mark, "auto", "point|comma",
            "point or comma; auto needs an amount that proves it"),
@@ -188,6 +194,7 @@ static const char *choose_accounts(const struct options *options, struct import_
     job->currency = slice_from_text(options->currency);
     job->id_prefix = slice_from_text(options->id_prefix);
     job->opening_balance = slice_from_text(options->opening_balance);
+    job->closing_balance = slice_from_text(options->closing_balance);
     job->account = import_job_account(job, slice_from_text(options->account));
     job->counter_account = import_job_account(job, slice_from_text(options->counter_account));
     if (job->currency.len > 0 && !ledger_currency_is_valid(job->currency))
@@ -206,6 +213,7 @@ static const char *choose_accounts(const struct options *options, struct import_
     if (job->account && (!job->counter_account || job->counter_account == job->account))
         return "--account needs --counter-account: another account, for the outside world";
     if (job->opening_balance.len > 0 && !job->account) return "--opening-balance needs --account";
+    if (job->closing_balance.len > 0 && !job->account) return "--closing-balance needs --account";
     if (job->counter_account) job->counter_account->terms.floor.is_set = false;
     return NULL;
 }
@@ -354,6 +362,7 @@ static int prepare_file(const struct options *options, struct import_job *job) {
     (void)close(text.fd); /* only read from */
     if (exit_code == CMD_OK) exit_code = import_make_transfers(job);
     if (exit_code == CMD_OK) import_clues_judge_leg_fee(job);
+    if (job->choices) return import_choices_refuse(job, exit_code);
     if (exit_code == CMD_OK) exit_code = import_check_balances(job);
     if (exit_code != CMD_OK || job->transfer_count + job->refused > 0) return exit_code;
     common_complain_text(job->session->command, "%s has no transfers", job->name);
@@ -381,13 +390,15 @@ static bool load_part(const struct options *all, struct arena *arena, size_t *ne
                       struct options *part) {
     static char operand[] = "-"; /* the table asks for two */
     struct command_args args = *all->args;
-    args.words = ARENA_NEW_ARRAY(arena, char *, args.count + table.operands_min);
+    size_t end = *next + 1;
+    while (end < args.count && !begins_file(args.words[end]))
+        end++;
+    args.words = ARENA_NEW_ARRAY(arena, char *, end - *next + table.operands_min);
     args.count = 0;
     while (*next > 0 && args.count < table.operands_min)
         args.words[args.count++] = operand;
-    do
+    while (*next < end)
         args.words[args.count++] = all->args->words[(*next)++];
-    while (*next < all->args->count && !begins_file(all->args->words[*next]));
     return common_load(&table, &args, part, NULL) == COMMON_GO_ON;
 }
 
@@ -418,6 +429,12 @@ static int prepare_files(const struct options *all, struct options *parts, struc
 static int run(struct ledger_session *session, void *target) {
     const struct options *options = target;
     const size_t count = options->more_files.count + 1;
+    if (count > FILES_MAX) {
+        common_complain_text(table.command,
+                             "one command takes at most %u files; import the older ones first",
+                             FILES_MAX);
+        return CMD_USAGE;
+    }
     struct options *parts = memory_zalloc(count * sizeof(*parts));
     struct import_job *job = job_new(session);
     int exit_code = count > 1 ? prepare_files(options, parts, job) : prepare_file(options, job);

@@ -78,7 +78,7 @@ struct import_clue {
 struct import_job {
     struct ledger_session *session;
     const char *name; /* of the input */
-    struct slice id_prefix, currency, opening_balance;
+    struct slice id_prefix, currency, opening_balance, closing_balance;
     int decimals;                                     /* of new accounts; -1: the usual ones */
     struct import_account *account, *counter_account; /* of a statement; NULL: not given */
     struct import_forms forms;
@@ -106,9 +106,10 @@ struct import_job {
     struct slice unsealed_ids[IMPORT_ACCOUNTS_SHOWN_MAX]; /* the first of those */
     uint64_t first_ms, last_ms;
     uint64_t unselected_rows;
-    struct import_clue leg_fee; /* a fee beside a leg, which no flag books */
-    bool has_third_leg;         /* some transfer has more than two rows */
-    bool has_opening;           /* among its transfers */
+    struct import_choice *choices; /* which the user must make (choices.h); NULL: none */
+    struct import_clue leg_fee;    /* a fee beside a leg, which no flag books */
+    bool has_third_leg;            /* some transfer has more than two rows */
+    bool has_opening;              /* among its transfers */
     bool has_closing;
     txn_amount closing; /* what the balance column implies for the time after the last row */
 };
@@ -180,11 +181,16 @@ int import_join_transfers(struct import_job *job);    /* after all files */
 int import_check_closings(struct import_job *job);    /* of any job, after the trial */
 int import_warn_of_restating(struct import_job *job); /* likewise */
 
+/* ---- closing.c: of one file, after the trial ---- */
+
+/* Whether its account ends as its last row and --closing-balance say. */
+int import_check_closing(const struct import_job *file);
+bool import_has_checked_balances(const struct import_job *job); /* of all its files */
+
 /* ---- report.c ---- */
 
 void import_report_layout(const struct import_job *job);
-/* False: the statement's last balance would not be its account's, which it has said. */
-bool import_report_closing(const struct import_job *job);
+void import_append_shell_word(struct buf *out, struct slice word); /* after a blank */
 void import_report_result(const struct import_job *job, bool is_dry_run);
 
 /* ---- records.c: what the sorters hold ---- */

@@ -170,7 +170,7 @@ static int take_out_later(void *ctx, const struct import_transfer *transfer, uin
 }
 
 int import_check_closings(struct import_job *job) {
-    if (!job->files) return import_report_closing(job) ? CMD_OK : CMD_FAILED;
+    if (!job->files) return import_check_closing(job);
     for (size_t i = 0; i < job->file_count; i++) {
         struct import_account *own = job->files[i]->account;
         job->files[i]->new_count = 0;
@@ -178,7 +178,9 @@ int import_check_closings(struct import_job *job) {
     }
     int exit_code = import_job_each_transfer(job, take_out_later, job);
     if (exit_code != CMD_OK) return exit_code;
-    for (size_t i = 0; i < job->file_count; i++)
-        if (!import_report_closing(job->files[i])) exit_code = CMD_FAILED;
+    for (size_t i = 0; i < job->file_count; i++) {
+        const int own_code = import_check_closing(job->files[i]);
+        if (exit_code == CMD_OK) exit_code = own_code;
+    }
     return exit_code;
 }

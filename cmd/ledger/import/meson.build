@@ -1,6 +1,8 @@
 cmd_sources += files(
   'accounts.c',
   'batches.c',
+  'choices.c',
+  'closing.c',
   'clues.c',
   'command.c',
   'decisions.c',

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/codec.h"
 #include "base/numbers.h"
-#include "cmd/ledger/import/job.h"
+#include "cmd/ledger/import/choices.h"
 #include "cmd/ledger/import/summaries.h"
 #include "ledger/files/scan.h"
 
@@ -395,6 +395,7 @@ static int take_row(void *ctx, const struct import_row *row, struct slice wrong)
         job->empty_rows++;
         return CMD_OK;
     }
+    import_choices_take(job, &movement);
     import_summaries_take(&pass->summaries, &movement);
     return add_row(pass, movement);
 }

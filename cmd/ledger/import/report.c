@@ -34,28 +34,6 @@ void import_report_layout(const struct import_job *job) {
     buf_done(&unused);
 }
 
-bool import_report_closing(const struct import_job *job) {
-    if (!job->has_closing || job->new_count == 0 || job->closing == job->account->posted)
-        return true;
-    const struct import_account *account = job->account;
-    const uint8_t decimals = account->terms.decimals;
-    struct buf text = {0};
-    buf_printf(&text, "%s ends with a balance of ", job->name);
-    ledger_decimal_append(&text, job->closing, decimals);
-    buf_printf(&text, ", but account %.*s would have ", IMPORT_TEXT(account->node.key));
-    ledger_decimal_append(&text, account->posted, decimals);
-    if (job->opening_balance.len > 0) {
-        buf_printf(&text, "; correct --opening-balance");
-    } else {
-        buf_printf(&text, "; import the statements before it, or if its history begins here, give "
-                          "--opening-balance=");
-        ledger_decimal_append(&text, job->closing - account->posted, decimals);
-    }
-    common_complain_text(job->session->command, "%s", buf_text(&text));
-    buf_done(&text);
-    return false;
-}
-
 /* An import checks no bounds, but the live transfers after it do. */
 static void warn_of_bounds(const struct import_job *job) {
     const char *command = job->session->command;
@@ -96,11 +74,12 @@ static void print_json(const struct import_job *job, bool is_dry_run, struct cou
     json_add_u64(object, "sealed", job->sealed);
     json_add_u64(object, "importing", counts.importing);
     json_add_u64(object, "unselected_rows", job->unselected_rows);
+    json_add_bool(object, "balances_checked", import_has_checked_balances(job));
     import_totals_add_json(job, object);
     kv_print_json_take(job->session->kv, object);
 }
 
-static void append_shell_word(struct buf *out, struct slice word) {
+void import_append_shell_word(struct buf *out, struct slice word) {
     bool is_plain = true;
     for (size_t i = 0; i < word.len; i++)
         is_plain &= scan_is_letter(word.data[i]) || scan_is_digit(word.data[i]) ||
@@ -122,9 +101,9 @@ static void append_unsealed(const struct import_job *job, struct buf *out) {
         job->unsealed, job->unsealed == 1 ? "account takes" : "accounts take",
         job->unsealed == 1 ? "its file" : "their files",
         are_all_shown ? ", or run" : ". This seals only the first of them");
-    append_shell_word(out, job->session->ledger);
+    import_append_shell_word(out, job->session->ledger);
     for (size_t i = 0; i < job->unsealed && i < IMPORT_ACCOUNTS_SHOWN_MAX; i++)
-        append_shell_word(out, job->unsealed_ids[i]);
+        import_append_shell_word(out, job->unsealed_ids[i]);
 }
 
 static void print_text(const struct import_job *job, bool is_dry_run, struct counts counts) {
@@ -158,6 +137,10 @@ static void print_text(const struct import_job *job, bool is_dry_run, struct cou
                    counts.importing, counts.importing == 1 ? "account takes" : "accounts take");
     buf_append_byte(&text, '\n');
     import_totals_append(job, &text);
+    if (!import_has_checked_balances(job))
+        buf_printf(&text, "nothing has checked %s; compare them with the bank's%s\n",
+                   job->files ? "all of these balances" : "these balances",
+                   job->account || job->files ? ", or give --closing-balance" : "");
     kv_print_take(job->session->kv, &text);
 }
 

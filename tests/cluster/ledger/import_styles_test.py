@@ -10,6 +10,8 @@ import io
 import json
 import os
 import random
+import re
+import shlex
 import subprocess
 import unittest
 from typing import Any
@@ -66,7 +68,7 @@ class Export:
             ("Captured", "true", "false"), ("Status", "Maksettu", "Hylätty")])
         if self.draw.random() < 0.4:
             self.rows.insert(self.draw.randrange(len(self.rows)), Row(90000, is_settled=False))
-            self.needs[f"--except '{name}="] = ("--only", f"{name}={good}")
+            self.needs[f"'{name}' is '"] = ("--only", f"{name}={good}")
         if self.draw.random() < 0.3:
             self.rows.append(Row(sum(row.cents for row in self.books), text=self.draw.choice(
                 ["Closing balance", "Ending balance as of 03/31", "Endsaldo"])))
@@ -201,6 +203,49 @@ class Styles(unittest.TestCase):
         for pair in ("Paid", "Void"), ("", "Void"), ("Approved", "Declined"):
             self.assertIn("may never have moved", self.refusal(notes(*pair)))
 
+    def choices(self, text: str) -> dict[str, list[str]]:
+        """The flags for each closing balance that the refusal shows."""
+        shown = re.findall(r"(-?\d+\.\d\d) with (--only .*)", self.refusal(text, *GIRO))
+        return {closing: shlex.split(flags) for closing, flags in shown}
+
+    def test_each_choice_of_rows_gives_the_balance_that_was_shown(self) -> None:
+        rows = ("Date,Amount,{}\n2024-03-01,100.00,{}\n2024-03-02,-30.00,{}\n"
+                "2024-03-03,-5.00,{}\n").format
+        for text, expected in [
+                (rows("Status", "Completed", "Pending", "\"Won't, say\""), {65, 95, 70, 100}),
+                (rows("Info", "Booked", "Pending", ""), {65, 95}),
+                (rows("State", "Approved", "Reversed", "Approved"), {65, 95, -30})]:
+            choices = self.choices(text)
+            self.assertEqual(set(choices), {f"{closing}.00" for closing in expected})
+            for closing, flags in choices.items():
+                self.load(text, *GIRO, *flags, "--dry-run", "--unmarked=credit",
+                          f"--closing-balance={closing}")
+        self.assertEqual(self.closing(rows("State", "New York", "NO", "Ohio"), *GIRO)["giro"], 6500)
+        many = "Date,Amount,Status\n2024-03-01,50.00,Paid\n" + "".join(
+            f"2024-03-02,1.00,S{number}\n" for number in range(20))
+        self.assertRegex(self.refusal(many, *GIRO, "--unmarked=credit"),
+                         "70.00 with all rows.* 50.00 without")
+        self.load("Date,Amount\n2024-02-01,1000.00\n2024-03-01,100.00\n", *GIRO)
+        self.assertEqual(set(self.choices(rows("Status", "Paid", "Pending", "Paid"))),
+                         {"1065.00", "1095.00"})
+
+    def test_nothing_is_written_unless_the_stated_balance_is_met(self) -> None:
+        march, april = "date,amount\n2024-03-01,9.00\n", "date,amount\n2024-04-01,-12.00\n"
+        self.assertIn("would end at 9.00", self.refusal(march, *GIRO, "--closing-balance=9.01"))
+        self.assertIn("write it like", self.refusal(march, *GIRO, "--closing-balance=9,00"))
+        self.assertIn("needs --account", self.refusal(march, "--closing-balance=9.00"))
+        self.assertEqual(self.ledger("accounts").stdout, "")
+        self.assertFalse(self.load(march, *GIRO, "--dry-run")["balances_checked"])
+        told = self.ledger("import", "-", *GIRO, "--dry-run", "--json=false", text=march)
+        self.assertIn("nothing has checked these balances", told.stdout)
+        for _ in range(2):  # a repeat of March still meets its own balance
+            self.assertTrue(self.load(march, *GIRO, "--closing-balance=9.00")["balances_checked"])
+            self.load(april, *GIRO, "--closing-balance=-3.00")
+        self.assertIn("would end at 9.00", self.refusal(march, *GIRO, "--closing-balance=1.00"))
+
+    def test_the_number_of_files_has_a_limit(self) -> None:
+        self.assertIn("at most 2000 files", self.refusal("", *["--and=x"] * 2000))
+
     def test_other_values_that_change_the_money_are_named(self) -> None:
         for head, first, second, flag, value in [
                 ("Amount Refunded", "2.00", "0", "--refund-rows", "true"),
@@ -280,8 +325,8 @@ class Styles(unittest.TestCase):
                                    "legs": {"a": "-1.00", "b": "1.00"}}) + "\n" for kind, state in
                        [("pending", "posted"), ("posting", "posted"), ("transfer", "declined")])
         flags = ["--except=kind=pending", "--except=state=declined"]
-        self.assertIn("state=declined", self.refusal(rows, flags[0]))
-        self.assertIn("kind=pending", self.refusal(rows, flags[1]))
+        self.assertIn("'state' is 'declined'", self.refusal(rows, flags[0]))
+        self.assertIn("'kind' is 'pending'", self.refusal(rows, flags[1]))
         self.assertEqual(self.closing(rows, *flags)["b"], 100)
 
     def test_a_fee_is_a_leg_in_every_shape(self) -> None:
