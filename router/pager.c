@@ -25,8 +25,9 @@ void router_pager_done(struct router_pager *pager) {
 static void begin_pause(struct router_pager *pager, const struct router_reply *reply) {
     const struct router_pager_config *config = &pager->config;
     const uint64_t now = now_us(pager);
+    const uint64_t rest_us = pager->due_us - min_u64(pager->due_us, pager->sent_us);
     const uint64_t pause_us =
-        min_u64((now - pager->sent_us) * config->pause_factor, config->pause_us_max);
+        min_u64(rest_us + (now - pager->sent_us) * config->pause_factor, config->pause_us_max);
     pager->failures = reply->code == ROUTER_OK ? 0 : pager->failures + 1;
     pager->due_us = now + max_u64(pause_us, pager->failures > 0 ? config->retry_us : 0);
 }

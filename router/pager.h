@@ -14,7 +14,8 @@ struct router_pager_config {
     struct router_port port;
     void *ctx;           /* of the callbacks */
     uint64_t timeout_us; /* of a request; 0: the request's own deadline counts */
-    /* A pause lasts so many times as long as the request took, up to the maximum. */
+    /* A pause lasts so many times as long as the request took, up to the maximum. A request that is
+     * sent during a pause adds the rest of that pause to its own. */
     uint32_t pause_factor;
     uint64_t pause_us_max;
     uint64_t retry_us;      /* the shortest pause after a failure */
@@ -25,9 +26,9 @@ struct router_pager_config {
 struct router_pager {
     struct router_pager_config config;
     struct router_pager_call *call; /* NULL: no answer is due */
-    uint64_t sent_us;
-    uint64_t due_us;   /* the owner may change it */
-    uint32_t failures; /* in a row */
+    uint64_t sent_us;               /* when the last request was sent */
+    uint64_t due_us;                /* the owner may change it */
+    uint32_t failures;              /* in a row */
     /* ---- of polls ---- */
     bool is_stopped; /* set by the owner: no poll succeeds or sends any more */
     bool has_answer; /* that the next poll returns */

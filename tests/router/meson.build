@@ -1,6 +1,7 @@
 test_sources = files(
   'archive_test.c',
   'once_test.c',
+  'pager_test.c',
   'router_chaos_test.c',
   'router_export_test.c',
   'router_ordered_test.c',
