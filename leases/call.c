@@ -218,3 +218,18 @@ void lease_call_add_creation(struct lease_call *call, struct txn_command *comman
         lease_op_put(call->timer_key, lease_timer_encode(&call->scratch, timer));
     command->ops[command->op_count++] = lease_op_put(call->marker_key, timer->owner);
 }
+
+static uint64_t port_now_us(void *ctx) {
+    const struct lease_env *env = ctx;
+    return env->now_us(env->ctx);
+}
+
+static void port_submit(void *ctx, const struct router_request *request, router_done_fn *done,
+                        void *done_ctx) {
+    const struct lease_env *env = ctx;
+    router_submit(env->router, request, port_now_us(ctx), done, done_ctx);
+}
+
+struct router_port lease_env_port(struct lease_env *env) {
+    return (struct router_port){env, port_submit, port_now_us};
+}

@@ -5,6 +5,7 @@
 #define FLOTILLA_LEASES_CALL_H
 
 #include "leases/ending.h"
+#include "router/claims/lock_set.h"
 #include "txn/safeguards.h"
 
 #define LEASE_TIMEOUT_US UINT64_C(5000000)
@@ -108,6 +109,9 @@ static inline struct txn_op lease_op_delete_leased(struct slice key) {
 static inline struct txn_op lease_op_delete(struct slice key) {
     return (struct txn_op){.kind = TXN_OP_DELETE, .key = key};
 }
+
+/* The router of `env`, which is borrowed. */
+struct router_port lease_env_port(struct lease_env *env);
 
 /* attachments.c: answers with the keys of an open lease. Of a closed one it deletes the keys and
  * the timer, and then calls `decide`. */

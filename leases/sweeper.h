@@ -10,7 +10,7 @@ struct lease_sweeper;
 struct range_store;
 
 struct lease_sweeper *lease_sweeper_new(const struct lease_env *env);
-/* Not from a router's callback. The memory goes with the last reply. NULL is fine. */
+/* Not from a router's callback. NULL is fine. */
 void lease_sweeper_free(struct lease_sweeper *sweeper);
 /* A row goes once its version is older than `window_ms` by the oracle's clock. Returns when the
  * next turn is due. Not from a router's callback. The owner flushes the router. */
