@@ -7,8 +7,9 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "leases/rows.h"
+#include "leases/call.h"
 #include "leases/survey/tally.h"
+#include "router/pager.h"
 #include "txn/reserved.h"
 
 #define PAGE_ROWS 256U
@@ -28,12 +29,10 @@ static const char *const scanned_rows[] = {
 
 struct lease_surveyor {
     struct lease_env env;
+    struct router_pager pager; /* while idle, its pause is the rest before the next survey */
     enum phase phase;
-    uint32_t pages;    /* of this phase */
-    struct buf cursor; /* where its next page begins; empty: at its first row */
-    bool scanned;      /* it has had its last page */
-    bool waiting;      /* for a reply */
-    uint64_t at_us;    /* when that read began; else when the next read or survey may begin */
+    uint32_t pages; /* of this phase */
+    struct router_cursor cursor;
     struct arena scratch;
 
     /* The keys of the last page of attachments, which are read at the timestamp of that page. */
@@ -55,8 +54,12 @@ static void next_phase(struct lease_surveyor *surveyor) {
     if (surveyor->phase == ENTRIES) lease_tally_end_line(surveyor->tally);
     surveyor->phase++;
     surveyor->pages = surveyor->holder_count = surveyor->holders_read = 0;
-    surveyor->scanned = false;
-    buf_clear(&surveyor->cursor);
+    if (surveyor->phase > ATTACHMENTS) return;
+    const char *rows = scanned_rows[surveyor->phase];
+    const char behind[] = {rows[0], (char)(rows[1] + 1)};
+    router_cursor_open(
+        &surveyor->cursor, txn_reserved_key(&surveyor->scratch, slice_from_text(rows)),
+        txn_reserved_key(&surveyor->scratch, slice_make(behind, 2)), RANGE_AT_NOW, PAGE_ROWS);
 }
 
 static void give_up_phase(struct lease_surveyor *surveyor, const char *why) {
@@ -73,9 +76,6 @@ static void give_up_phase(struct lease_surveyor *surveyor, const char *why) {
 
 /* False: the read has failed. The router's text is not passed on, since it may name a key. */
 static bool end_read(struct lease_surveyor *surveyor, const struct router_reply *reply) {
-    const uint64_t now = now_us(surveyor);
-    surveyor->waiting = false;
-    surveyor->at_us = now + min_u64((now - surveyor->at_us) * PAUSE_FACTOR, PAUSE_US_MAX);
     arena_reset(&surveyor->scratch);
     if (reply->code == ROUTER_OK) return true;
     give_up_phase(surveyor, "a range is unavailable or busy, or a row is locked; see the overview");
@@ -105,12 +105,10 @@ static void page_came(void *ctx, const struct router_reply *page) {
         give_up_phase(surveyor, UNREADABLE);
         return;
     }
-    surveyor->scanned = !page->more;
-    if (!page->more) return;
-    if (slice_equal(page->resume, slice_from_buf(&surveyor->cursor)))
+    if (page->more && slice_equal(page->resume, slice_from_buf(&surveyor->cursor.start)))
         give_up_phase(surveyor, "a range answers too slowly, or a row is locked");
     else
-        buf_assign(&surveyor->cursor, page->resume);
+        router_cursor_advance(&surveyor->cursor, page);
 }
 
 /* An attachment outlives a key that was deleted or written again. */
@@ -142,27 +140,9 @@ static void timers_came(void *ctx, const struct router_reply *reply) {
 
 /* ---- reads ---- */
 
-static void submit(struct lease_surveyor *surveyor, struct router_request request,
-                   router_done_fn *done) {
-    surveyor->waiting = true;
-    surveyor->at_us = now_us(surveyor);
-    request.read_mode = RANGE_READ_AT;
-    request.deadline_us = surveyor->at_us + READ_TIMEOUT_US;
-    router_submit(surveyor->env.router, &request, surveyor->at_us, done, surveyor);
-}
-
-static void read_page(struct lease_surveyor *surveyor, struct arena *arena) {
-    const char *rows = scanned_rows[surveyor->phase];
-    const char behind[] = {rows[0], (char)(rows[1] + 1)};
-    if (surveyor->pages++ == 0)
-        buf_assign(&surveyor->cursor, txn_reserved_key(arena, slice_from_text(rows)));
-    submit(surveyor,
-           (struct router_request){.op = ROUTER_SCAN,
-                                   .at = RANGE_AT_NOW,
-                                   .start = arena_copy(arena, slice_from_buf(&surveyor->cursor)),
-                                   .end = txn_reserved_key(arena, slice_make(behind, 2)),
-                                   .row_limit = PAGE_ROWS},
-           page_came);
+static void read_page(struct lease_surveyor *surveyor) {
+    surveyor->pages++;
+    router_pager_submit(&surveyor->pager, router_cursor_request(&surveyor->cursor), page_came);
 }
 
 static void read_holders(struct lease_surveyor *surveyor, struct arena *arena) {
@@ -170,10 +150,12 @@ static void read_holders(struct lease_surveyor *surveyor, struct arena *arena) {
     struct slice *keys = ARENA_NEW_ARRAY(arena, struct slice, count);
     for (uint32_t i = 0; i < count; i++)
         keys[i] = surveyor->holders[surveyor->holders_read + i].key;
-    submit(surveyor,
-           (struct router_request){
-               .op = ROUTER_GET, .at = surveyor->holders_ts, .key_count = count, .keys = keys},
-           holders_came);
+    const struct router_request get = {.op = ROUTER_GET,
+                                       .read_mode = RANGE_READ_AT,
+                                       .at = surveyor->holders_ts,
+                                       .key_count = count,
+                                       .keys = keys};
+    router_pager_submit(&surveyor->pager, get, holders_came);
 }
 
 /* A lock without a holder asks for lease 0, which never exists. */
@@ -188,10 +170,12 @@ static void read_timers(struct lease_surveyor *surveyor, struct arena *arena) {
         const struct lease_name name = {LEASE_KIND_LEASE, locks->items[i].id};
         keys[i] = lease_row_key(arena, LEASE_ROW_TIMER, name, SLICE_EMPTY);
     }
-    submit(surveyor,
-           (struct router_request){
-               .op = ROUTER_GET, .at = RANGE_AT_NOW, .key_count = locks->count, .keys = keys},
-           timers_came);
+    const struct router_request get = {.op = ROUTER_GET,
+                                       .read_mode = RANGE_READ_AT,
+                                       .at = RANGE_AT_NOW,
+                                       .key_count = locks->count,
+                                       .keys = keys};
+    router_pager_submit(&surveyor->pager, get, timers_came);
 }
 
 /* ---- life ---- */
@@ -203,7 +187,7 @@ static void end_survey(struct lease_surveyor *surveyor) {
     surveyor->last = surveyor->tally;
     surveyor->tally = NULL;
     surveyor->phase = IDLE;
-    surveyor->at_us = now + max_u64(now - surveyor->last->survey.begun_us, REST_US_MIN);
+    surveyor->pager.due_us = now + max_u64(now - surveyor->last->survey.begun_us, REST_US_MIN);
 }
 
 static void step(struct lease_surveyor *surveyor) {
@@ -215,24 +199,25 @@ static void step(struct lease_surveyor *surveyor) {
         read_timers(surveyor, &arena);
     else if (surveyor->holders_read < surveyor->holder_count)
         read_holders(surveyor, &arena);
-    else if (surveyor->scanned)
+    else if (!router_cursor_has_more(&surveyor->cursor))
         next_phase(surveyor);
     else if (surveyor->pages == PHASE_PAGES_MAX)
         give_up_phase(surveyor, "there are too many rows to read them all");
     else
-        read_page(surveyor, &arena);
+        read_page(surveyor);
     arena_done(&arena);
 }
 
 uint64_t lease_surveyor_turn(struct lease_surveyor *surveyor) {
+    const struct router_pager *pager = &surveyor->pager;
     const uint64_t now = now_us(surveyor);
-    if (surveyor->phase != IDLE && !surveyor->waiting && now >= surveyor->at_us) step(surveyor);
+    if (surveyor->phase != IDLE && !pager->call && now >= pager->due_us) step(surveyor);
     if (surveyor->phase == IDLE) return UINT64_MAX;
-    return surveyor->waiting ? now + POLL_US : max_u64(surveyor->at_us, now + 1);
+    return pager->call ? now + POLL_US : max_u64(pager->due_us, now + 1);
 }
 
 const struct lease_survey *lease_surveyor_ask(struct lease_surveyor *surveyor) {
-    if (surveyor->phase == IDLE && now_us(surveyor) >= surveyor->at_us) {
+    if (surveyor->phase == IDLE && now_us(surveyor) >= surveyor->pager.due_us) {
         surveyor->tally = MEMORY_NEW(struct lease_tally);
         surveyor->tally->survey.begun_us = now_us(surveyor);
         next_phase(surveyor);
@@ -243,15 +228,18 @@ const struct lease_survey *lease_surveyor_ask(struct lease_surveyor *surveyor) {
 struct lease_surveyor *lease_surveyor_new(const struct lease_env *env) {
     struct lease_surveyor *surveyor = MEMORY_NEW(struct lease_surveyor);
     surveyor->env = *env;
-    arena_init(&surveyor->scratch, 0);
-    arena_init(&surveyor->holder_keys, 0);
+    surveyor->pager.config = (struct router_pager_config){.port = lease_env_port(&surveyor->env),
+                                                          .ctx = surveyor,
+                                                          .timeout_us = READ_TIMEOUT_US,
+                                                          .pause_factor = PAUSE_FACTOR,
+                                                          .pause_us_max = PAUSE_US_MAX};
     return surveyor;
 }
 
 void lease_surveyor_free(struct lease_surveyor *surveyor) {
     if (!surveyor) return;
-    ASSERT(!surveyor->waiting);
-    buf_done(&surveyor->cursor);
+    router_pager_done(&surveyor->pager);
+    router_cursor_done(&surveyor->cursor);
     arena_done(&surveyor->scratch);
     arena_done(&surveyor->holder_keys);
     memory_free(surveyor->tally);

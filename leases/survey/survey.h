@@ -69,7 +69,7 @@ static inline struct slice lease_survey_slice(const struct lease_survey_text *te
 struct lease_surveyor;
 
 struct lease_surveyor *lease_surveyor_new(const struct lease_env *env);
-/* After the router is freed. NULL is fine. */
+/* Not from a router's callback. NULL is fine. */
 void lease_surveyor_free(struct lease_surveyor *surveyor);
 /* Returns the last survey, which is valid until the next turn, or NULL if none has ended yet.
  * Begins another, unless one is under way or has just ended. A turn is due afterwards. */
