@@ -4,6 +4,7 @@
 #include "base/numbers.h"
 #include "base/prefix.h"
 #include "router/archive.h"
+#include "router/pager.h"
 
 /* A portion of an account also has the last entry of the page before. */
 #define PAGE_ENTRIES (ROUTER_ARCHIVE_ENTRIES_MAX - 1)
@@ -55,9 +56,8 @@ struct listing {
     struct arena arena;
     struct slice *names;
     uint32_t count, taken;
-    struct buf cursor; /* of the list of accounts, or the key at which the search goes on */
-    struct buf end;    /* of the search; empty: it has none */
-    uint32_t search_rows;
+    struct buf cursor;           /* of the list of a ledger's accounts */
+    struct router_cursor search; /* under a prefix */
     bool has_ended;
 };
 
@@ -249,34 +249,24 @@ static void on_keys(void *ctx, const struct router_reply *page) {
     struct ledger_archiver *archiver = ctx;
     if (!goes_on(archiver, page->code == ROUTER_OK)) return;
     struct listing *listing = &archiver->listing;
+    struct router_cursor *search = &listing->search;
     begin_names(listing, 1);
     const struct slice passed = take_keys(archiver, page);
     if (passed.len > 0)
-        listing->has_ended = !buf_assign_prefix_end(&listing->cursor, passed);
-    else if (page->more)
-        buf_assign(&listing->cursor, page->resume);
+        search->has_last_page = !buf_assign_prefix_end(&search->start, passed);
     else
-        listing->has_ended = true;
-    if (listing->end.len > 0 &&
-        slice_compare(slice_from_buf(&listing->cursor), slice_from_buf(&listing->end)) >= 0)
-        listing->has_ended = true;
+        router_cursor_advance(search, page);
+    listing->has_ended = !router_cursor_has_more(search);
     if (listing->count > 0)
-        listing->search_rows = SEARCH_ROWS_MIN;
-    else if (listing->search_rows < SEARCH_ROWS_MAX)
-        listing->search_rows *= 2;
+        search->page_rows = SEARCH_ROWS_MIN;
+    else if (search->page_rows < SEARCH_ROWS_MAX)
+        search->page_rows *= 2;
     enter(archiver, CHOOSE);
 }
 
 static void step_search(struct ledger_archiver *archiver) {
-    const struct listing *listing = &archiver->listing;
-    const struct router_request scan = {
-        .op = ROUTER_SCAN,
-        .read_mode = RANGE_READ_AT,
-        .at = RANGE_AT_NOW,
-        .keys_only = true,
-        .row_limit = listing->search_rows,
-        .start = arena_copy(&archiver->scratch, slice_from_buf(&listing->cursor)),
-        .end = slice_from_buf(&listing->end)};
+    struct router_request scan = router_cursor_request(&archiver->listing.search);
+    scan.keys_only = true;
     submit(archiver, scan, on_keys);
 }
 
@@ -480,9 +470,9 @@ struct ledger_archiver *ledger_archiver_new(const struct ledger_archiver_config 
     archiver->config = *config;
     if (config->page_entries == 0) archiver->config.page_entries = PAGE_ENTRIES;
     if (!has_ledger(archiver)) {
-        listing->search_rows = SEARCH_ROWS_MIN;
-        buf_assign(&listing->cursor, config->prefix);
-        prefix_assign_end(&listing->end, config->prefix, config->is_of_tuple);
+        router_cursor_open(&listing->search, config->prefix, SLICE_EMPTY, RANGE_AT_NOW,
+                           SEARCH_ROWS_MIN);
+        prefix_assign_end(&listing->search.end, config->prefix, config->is_of_tuple);
     } else if (config->account.len > 0) {
         begin_names(listing, 1);
         add_name(listing, config->account);
@@ -499,7 +489,7 @@ void ledger_archiver_free(struct ledger_archiver *archiver) {
     arena_done(&archiver->listing.arena);
     arena_done(&archiver->file.arena);
     buf_done(&archiver->listing.cursor);
-    buf_done(&archiver->listing.end);
+    router_cursor_done(&archiver->listing.search);
     buf_done(&archiver->cursor);
     buf_done(&archiver->report.detail);
     memory_free(archiver->file.portions);
