@@ -85,7 +85,7 @@ static void write_batch(struct backup_feed *feed, bool with_mark) {
     feed->events = feed->source.events;
     feed->source.events = (struct backup_events){0};
     feed->batch_ranges_left = feed->source.ranges_left;
-    const struct buf *key = &feed->source.scan_key;
+    const struct buf *key = &feed->source.cursor.start;
     const size_t prefix_len = feed->config.definition.prefix.len;
     if (key->len > prefix_len)
         buf_assign(&feed->scan_key, slice_make(key->data + prefix_len, key->len - prefix_len));
@@ -153,7 +153,7 @@ static void advance_phase(struct backup_feed *feed) {
         return;
     backup_source_init(&feed->source, &feed->config, position->start_ts,
                        feed->config.definition.scan && position->stored_ts == 0);
-    buf_append(&feed->source.scan_key, slice_from_buf(&position->scan_key));
+    buf_append(&feed->source.cursor.start, slice_from_buf(&position->scan_key));
     feed->phase = DELIVERING;
 }
 

@@ -8,11 +8,6 @@
 
 #define PAGE_TIMEOUT_US UINT64_C(10000000)
 
-/* The router answers every call, so this may outlive its source. */
-struct backup_scan_call {
-    struct backup_source *source; /* NULL: gone */
-};
-
 void backup_events_done(struct backup_events *events) {
     memory_free(events->items);
     arena_done(&events->arena);
@@ -28,21 +23,31 @@ static void add_event(struct backup_events *events, struct range_event event) {
     events->bytes += sizeof(event) + event.key.len + event.value.len + event.previous_value.len;
 }
 
+static uint64_t port_now_us(void *ctx) {
+    const struct backup_source *source = ctx;
+    return source->now_us;
+}
+
+static void port_submit(void *ctx, const struct router_request *request, router_done_fn *done,
+                        void *done_ctx) {
+    const struct backup_source *source = ctx;
+    router_submit_narrowed(source->config->router, request, source->now_us, done, done_ctx);
+}
+
 void backup_source_init(struct backup_source *source, const struct backup_feed_config *config,
                         uint64_t start_ts, bool scan) {
-    *source = (struct backup_source){.config = config,
-                                     .start_ts = start_ts,
-                                     .scanning = scan,
-                                     .scan_key = buf_from_slice(config->definition.prefix)};
-    prefix_assign_end(&source->end, config->definition.prefix, config->is_of_tuple);
+    *source = (struct backup_source){.config = config, .start_ts = start_ts, .scanning = scan};
+    source->pager.config = (struct router_pager_config){
+        .port = {source, port_submit, port_now_us}, .ctx = source, .retry_us = config->retry_us};
+    router_cursor_open(&source->cursor, config->definition.prefix, SLICE_EMPTY, start_ts, 0);
+    prefix_assign_end(&source->cursor.end, config->definition.prefix, config->is_of_tuple);
 }
 
 void backup_source_done(struct backup_source *source) {
-    if (source->scan_call) source->scan_call->source = NULL;
+    router_pager_done(&source->pager);
+    router_cursor_done(&source->cursor);
     router_watch_free(source->watch);
     backup_events_done(&source->events);
-    buf_done(&source->end);
-    buf_done(&source->scan_key);
     buf_done(&source->text);
 }
 
@@ -115,7 +120,7 @@ static void begin_watch(struct backup_source *source) {
                                                       .denied = on_denied,
                                                       .wake_at = on_wake_at};
     const struct backup_feed_definition *definition = &source->config->definition;
-    const struct router_interval span = {definition->prefix, slice_from_buf(&source->end)};
+    const struct router_interval span = {definition->prefix, slice_from_buf(&source->cursor.end)};
     source->watch = router_watch_new(source->config->router, &span, 1, source->start_ts,
                                      definition->previous, &events, source);
     router_watch_narrow(source->watch, SLICE_EMPTY);
@@ -145,18 +150,12 @@ static void take_page(struct backup_source *source, const struct router_reply *p
     buf_clear(&source->text);
     source->scanning = page->more;
     source->ranges_left = page->ranges_left;
-    if (page->more)
-        buf_assign(&source->scan_key, page->resume);
-    else
-        source->resolved_ts = source->start_ts;
+    router_cursor_advance(&source->cursor, page);
+    if (!page->more) source->resolved_ts = source->start_ts;
 }
 
 static void on_page(void *ctx, const struct router_reply *reply) {
-    struct backup_source *source = ((struct backup_scan_call *)ctx)->source;
-    memory_free(ctx);
-    if (!source) return;
-    source->scan_call = NULL;
-    source->scan_failures = reply->code == ROUTER_OK ? 0 : source->scan_failures + 1;
+    struct backup_source *source = ctx;
     if (reply->code == ROUTER_OK) {
         take_page(source, reply);
     } else if (reply->code == ROUTER_DENIED) {
@@ -167,28 +166,19 @@ static void on_page(void *ctx, const struct router_reply *reply) {
         on_over(source, source->start_ts, reply->text);
     } else {
         buf_assign(&source->text, reply->text);
-        source->due_us = source->now_us + source->config->retry_us;
     }
 }
 
 static uint64_t scan(struct backup_source *source) {
-    if (source->scan_call || backup_source_is_full(source)) return UINT64_MAX;
-    if (source->now_us < source->due_us) return source->due_us;
-    uint64_t timeout_us = PAGE_TIMEOUT_US
-                          << min_u64(source->scan_failures, ROUTER_DEADLINE_DOUBLINGS_MAX);
-    const struct router_request request = {
-        .op = ROUTER_SCAN,
-        .deadline_us = source->now_us + timeout_us,
-        .read_mode = RANGE_READ_AT,
-        .at = source->start_ts,
-        .start = slice_from_buf(&source->scan_key),
-        .end = slice_from_buf(&source->end),
-        .byte_limit = (uint32_t)min_u64(source->config->batch_bytes, RANGE_REPLY_BYTES_MAX)};
-    source->scan_call = MEMORY_NEW(struct backup_scan_call);
-    source->scan_call->source = source;
-    router_submit_narrowed(source->config->router, &request, source->now_us, on_page,
-                           source->scan_call);
-    return source->scan_call ? UINT64_MAX : source->now_us;
+    struct router_pager *pager = &source->pager;
+    if (pager->call || backup_source_is_full(source)) return UINT64_MAX;
+    if (source->now_us < pager->due_us) return pager->due_us;
+    const uint64_t doublings = min_u64(pager->failures, ROUTER_DEADLINE_DOUBLINGS_MAX);
+    struct router_request request = router_cursor_request(&source->cursor);
+    request.deadline_us = source->now_us + (PAGE_TIMEOUT_US << doublings);
+    request.byte_limit = (uint32_t)min_u64(source->config->batch_bytes, RANGE_REPLY_BYTES_MAX);
+    router_pager_submit(pager, request, on_page);
+    return pager->call ? UINT64_MAX : source->now_us;
 }
 
 uint64_t backup_source_tick(struct backup_source *source, uint64_t now_us) {

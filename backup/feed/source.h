@@ -3,6 +3,7 @@
 #define FLOTILLA_BACKUP_FEED_SOURCE_H
 
 #include "backup/feed/feed.h"
+#include "router/pager.h"
 
 /* Copies of events. Zeroed is empty. */
 struct backup_events {
@@ -15,12 +16,10 @@ struct backup_source {
     const struct backup_feed_config *config;
     uint64_t start_ts;
     uint64_t now_us, due_us;
-    struct buf end;
     bool scanning;
-    struct buf scan_key;
-    uint32_t ranges_left;               /* to scan; 0: unknown */
-    struct backup_scan_call *scan_call; /* under way */
-    uint32_t scan_failures;             /* in a row; each doubles the next page's deadline */
+    struct router_pager pager;
+    struct router_cursor cursor; /* its end is also the watch's */
+    uint32_t ranges_left;        /* to scan; 0: unknown */
     struct router_watch *watch;
 
     struct backup_events events; /* the feed takes them */
