@@ -44,6 +44,7 @@ cmd_sources = files(
   'admin/range_choice.c',
   'admin/replacement.c',
   'admin/safeguards.c',
+  'admin/torn_ledgers.c',
   'admin/way_out.c',
   'bench/bench.c',
   'bench/bench_append.c',

@@ -49,6 +49,7 @@ ledger_sources = files(
   'copier/source.c',
   'copier/steps.c',
   'copier/survey.c',
+  'copier/tears.c',
   'copier/walk.c',
   'jobs/archiver.c',
   'jobs/expirer.c',

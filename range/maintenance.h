@@ -18,6 +18,7 @@
 
 /* Leaves terms and epochs room to grow. */
 #define RANGE_FLOOR_MAX (UINT64_C(1) << 52)
+#define RANGE_BAR_US UINT64_C(30000000)
 
 struct range_store;
 
@@ -35,6 +36,9 @@ enum range_maintenance_kind {
     RANGE_MAINTAIN_ERASE_SEARCH, /* check_id, erase_ts: begins one (storage/erase.h) */
     RANGE_MAINTAIN_ERASE_PURGE,  /* likewise */
     RANGE_MAINTAIN_ERASE_RESULT, /* check_id */
+    /* floor: the ranges that are recovered with it refuse the calls of ledgers, until a request
+     * with the floor 0, or for RANGE_BAR_US. Nothing is stored. Release 0.6.0 cannot read it. */
+    RANGE_MAINTAIN_BAR_LEDGERS,
 };
 
 struct range_maintenance {
@@ -52,7 +56,7 @@ struct range_maintenance {
 };
 
 static inline bool range_maintenance_erases(enum range_maintenance_kind kind) {
-    return kind >= RANGE_MAINTAIN_ERASE_LIST;
+    return kind >= RANGE_MAINTAIN_ERASE_LIST && kind <= RANGE_MAINTAIN_ERASE_RESULT;
 }
 
 enum range_checksum_state {

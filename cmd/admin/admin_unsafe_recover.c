@@ -4,11 +4,14 @@
  *   confirm   until here nothing was changed
  *   fence     placement forgets the lost nodes; every survivor ceases to hear them
  *   break     backups and feeds learn that their history ends (followers.h)
- *   steps     survey, plan, one step for each range; until none is left
+ *   steps     survey, plan, one step for each range; until none is left. Recovered ranges
+ *             refuse the calls of ledgers meanwhile
+ *   pause     the ledgers that are torn (torn_ledgers.h)
  *
  * Nothing is remembered, so the command goes on where the cluster stands when it is run again.
  *
- *   {lost_nodes, plan: [step], backups, feeds: [name of a history hold], remaining: [step], done}
+ *   {lost_nodes, plan: [step], backups, feeds: [name of a history hold], remaining: [step], done,
+ *    ledgers, ledgers_complete}
  *   step: {action, start, end; unless no-survivor: id, node, last_index, applied_until_ms} */
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,6 +21,7 @@
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/torn_ledgers.h"
 #include "cmd/backup/followers.h"
 #include "cmd/commands.h"
 #include "program/common.h"
@@ -55,7 +59,8 @@ static const struct config_table recover_table = {
     .synopsis = "Permanently gives up the named nodes (by name or id), and restarts the ranges "
                 "that have lost their majority from the surviving replicas. ACKNOWLEDGED WRITES "
                 "MAY BE LOST. It first shows what may be lost, range by range, and asks for "
-                "confirmation. Placement and all other nodes must be running.",
+                "confirmation. It tries to pause the ledgers that lose keys, and says which it "
+                "has paused. Placement and all other nodes must be running.",
     .examples = "  flotilla admin unsafe-recover db2 db3 --dry-run\n"
                 "  flotilla admin unsafe-recover 2 3 --yes --json\n",
     TABLE_OPTIONS(recover_options),
@@ -85,6 +90,7 @@ struct recovery {
     struct range_unsafe_step *steps;
     size_t step_count;
     struct followers followers;
+    struct torn_ledgers torn;
     struct buf shown_gaps; /* of the plan that was shown: (start, end: varint length ‖ bytes)* */
 };
 
@@ -342,6 +348,7 @@ static bool take_steps(struct recovery *recovery) {
     recovery->loss.floor = find_floor(recovery);
     while (survey(recovery)) {
         size_t left = 0;
+        torn_ledgers_bar(&recovery->torn, recovery->loss.floor);
         if (!discard_obsolete(recovery, &left)) return false;
         for (size_t i = 0; i < recovery->step_count; i++) {
             const struct range_unsafe_step *step = &recovery->steps[i];
@@ -362,6 +369,14 @@ static bool take_steps(struct recovery *recovery) {
         rpc_loop_pause(session->loop, ROUND_US);
     }
     return false;
+}
+
+/* A recovery that fails halfway may have torn them too. */
+static bool recover_ranges(struct recovery *recovery) {
+    const bool is_done = take_steps(recovery);
+    torn_ledgers_pause(&recovery->torn);
+    torn_ledgers_print_result(&recovery->torn, recovery->text);
+    return is_done;
 }
 
 static bool find_followers(struct recovery *recovery) {
@@ -396,6 +411,10 @@ static bool make_plan(struct recovery *recovery) {
         return false;
     (void)tell_steps(recovery, "plan"); /* the nodes are given up in any case */
     followers_print(&recovery->followers, recovery->text, recovery->json);
+    recovery->torn = (struct torn_ledgers){&recovery->session, recovery->options.placement,
+                                           recovery->followers.facts.cluster_version};
+    torn_ledgers_find(&recovery->torn, recovery->steps, recovery->step_count);
+    torn_ledgers_print_plan(&recovery->torn, recovery->text);
     for (size_t i = 0; i < recovery->step_count; i++) {
         if (recovery->steps[i].verdict != RANGE_UNSAFE_GAP) continue;
         encode_bytes(&recovery->shown_gaps, recovery->steps[i].start);
@@ -419,7 +438,7 @@ static int recover(struct recovery *recovery) {
                  recovery->step_count - count_steps(recovery, RANGE_UNSAFE_INTACT) -
                      count_steps(recovery, RANGE_UNSAFE_SHRINK)))
         return CMD_FAILED;
-    if (fence(recovery) && break_history(recovery) && take_steps(recovery)) {
+    if (fence(recovery) && break_history(recovery) && recover_ranges(recovery)) {
         fprintf(recovery->text, "done; placement restores the replicas if it has enough nodes\n");
         return CMD_OK;
     }
@@ -440,6 +459,7 @@ static int admin_unsafe_recover(const struct command_args *args) {
     recovery.lost_ids = memory_zalloc(options->nodes.count * sizeof(*recovery.lost_ids));
     recovery.loss.node_ids = recovery.lost_ids;
     int exit_code = recover(&recovery);
+    if (recovery.torn.session) torn_ledgers_add_json(&recovery.torn, recovery.json);
     json_add_bool(recovery.json, "done", exit_code == CMD_OK && !options->dry_run);
     if (options->json)
         common_print_json_take(recovery.json);
@@ -450,6 +470,7 @@ static int admin_unsafe_recover(const struct command_args *args) {
     followers_done(&recovery.followers);
     memory_free(recovery.lost_ids);
     range_survivors_done(&recovery.survivors);
+    torn_ledgers_done(&recovery.torn);
     maintenance_close(&recovery.session);
     config_free_values(&recover_table, options);
     return exit_code;

@@ -52,12 +52,21 @@ static bool promises_renewals(const struct ledger_claim *claim, enum ledger_mark
            kind != LEDGER_MARKER_UNKNOWN;
 }
 
+/* A marker that leads to other books, or to none, ends the tear. */
+static bool is_torn(const struct ledger_claim *claim, enum ledger_marker_kind kind) {
+    const struct ledger_copier_config *config = &claim->link->config;
+    if (!ledger_marker_leaves_whole(kind) && kind != LEDGER_MARKER_DISCARD) return false;
+    if (config->marks_torn) return config->cluster_version >= LEDGER_MARKER_TORN_CLUSTER_VERSION;
+    return claim->version > 0 ? claim->written.is_torn : claim->found.is_torn;
+}
+
 static bool write_marker(struct ledger_claim *claim, struct txn_guard guard,
                          struct ledger_marker marker) {
     const bool opens = marker.kind == LEDGER_MARKER_NONE;
     struct arena scratch = {.block_bytes = SCRATCH_BYTES};
     struct txn_op op = {.kind = opens ? TXN_OP_DELETE : TXN_OP_PUT, .key = claim->span.start};
     marker.is_renewed = promises_renewals(claim, marker.kind);
+    marker.is_torn = is_torn(claim, marker.kind);
     if (!opens) op.value = ledger_marker_encode(&scratch, &marker);
     const bool is_done = commit(
         claim, (struct txn_command){.guard_count = 1, .guards = &guard, .op_count = 1, .ops = &op});

@@ -48,6 +48,7 @@ struct ledger_copier_config {
     bool must_repair;    /* it must have some */
     bool accepts_damage; /* books may open although they are unsound, or lose transfers */
     bool may_be_empty;   /* a pause takes a name that has no rows */
+    bool marks_torn;     /* a pause is that of an unsafe recovery (tears.h) */
     uint32_t left_out_count;
     const struct slice *left_out; /* ids that a repair does not book again */
     uint32_t account_count;

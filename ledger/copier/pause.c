@@ -24,8 +24,9 @@ static enum ledger_step look_to_pause(struct ledger_copier *copier, struct ledge
 
 static enum ledger_step probe_to_pause(struct ledger_copier *copier, struct ledger_job *job) {
     bool has_rows;
+    if (copier->link->config.may_be_empty) return LEDGER_STEP_NEXT;
     if (!probe(copier, job, &has_rows)) return LEDGER_STEP_WAIT;
-    if (has_rows || copier->link->config.may_be_empty) return LEDGER_STEP_NEXT;
+    if (has_rows) return LEDGER_STEP_NEXT;
     return ledger_step_refuse(copier, job,
                               "there is no ledger %.*s; if it was deleted, keep programs from "
                               "beginning it anew with --deleted",
@@ -35,7 +36,9 @@ static enum ledger_step probe_to_pause(struct ledger_copier *copier, struct ledg
 static enum ledger_step claim_to_pause(struct ledger_copier *copier, struct ledger_job *job) {
     const struct ledger_marker marker = ledger_job_first_marker(job, LEDGER_MARKER_PAUSING);
     if (!ledger_job_claim(job, marker, false)) return LEDGER_STEP_WAIT;
-    if (marker.kind != LEDGER_MARKER_PAUSED) return LEDGER_STEP_NEXT;
+    /* A recovery may have lost the stamps of an earlier pause. */
+    if (marker.kind != LEDGER_MARKER_PAUSED || copier->link->config.marks_torn)
+        return LEDGER_STEP_NEXT;
     copier->link->report.unchanged++;
     return LEDGER_STEP_OVER;
 }
@@ -62,7 +65,9 @@ static enum ledger_step look_to_resume(struct ledger_copier *copier, struct ledg
     if (found == LEDGER_MARKER_NONE) return LEDGER_STEP_PROBE;
     if (job->is_committed && found != LEDGER_MARKER_UNKNOWN)
         return ledger_step_refuse_marker(copier, job);
-    return copier->link->config.accepts_damage ? LEDGER_STEP_OPEN : LEDGER_STEP_NEXT;
+    if (copier->link->config.accepts_damage) return LEDGER_STEP_OPEN;
+    /* Books that have lost whole transfers can pass the check. */
+    return job->claim.found.is_torn ? ledger_step_refuse_marker(copier, job) : LEDGER_STEP_NEXT;
 }
 
 static enum ledger_step check_to_resume(struct ledger_copier *copier, struct ledger_job *job) {

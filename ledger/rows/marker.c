@@ -7,6 +7,7 @@
 
 #define NUMBER_DIGITS 16U
 #define STAYS_PAUSED " paused"
+#define TORN " torn"
 #define RENEWED " renewed"
 
 static const char *const names[] = {
@@ -29,6 +30,7 @@ struct slice ledger_marker_encode(struct arena *arena, const struct ledger_marke
         buf_printf(&text, " %016" PRIx64, marker->source);
     if (marker->moment != 0) buf_printf(&text, " %016" PRIx64, marker->moment);
     if (marker->stays_paused) buf_printf(&text, STAYS_PAUSED);
+    if (marker->is_torn) buf_printf(&text, TORN);
     if (marker->is_renewed) buf_printf(&text, RENEWED);
     const struct slice value = arena_copy(arena, slice_from_buf(&text));
     buf_done(&text);
@@ -63,6 +65,7 @@ struct ledger_marker ledger_marker_decode(struct slice value) {
     marker.source = take_number(&value);
     marker.moment = take_number(&value);
     marker.stays_paused = take_text(&value, STAYS_PAUSED);
+    marker.is_torn = take_text(&value, TORN);
     marker.is_renewed = take_text(&value, RENEWED);
     if (marker.kind != LEDGER_MARKER_UNKNOWN && value.len == 0) return marker;
     return (struct ledger_marker){.kind = LEDGER_MARKER_UNKNOWN};
@@ -76,12 +79,32 @@ bool ledger_marker_is_abandoned(const struct ledger_marker *marker, uint64_t ver
            (version >> MVCC_TS_COUNTER_BITS) + LEDGER_MARKER_ABANDONED_AFTER_MS;
 }
 
+static void explain_tear(struct buf *out, struct slice ledger, enum ledger_marker_kind kind) {
+    const int len = (int)ledger.len;
+    const char *name = (const char *)ledger.data;
+    buf_printf(out, "was torn by an unsafe recovery, and ");
+    if (kind == LEDGER_MARKER_PAUSING)
+        buf_printf(out, "is only partly paused; finish that with `flotilla ledger pause %.*s`", len,
+                   name);
+    else
+        buf_printf(out, "is paused");
+    buf_printf(out,
+               ". Repair it from a backup with `flotilla restore --prefix " ACCESS_LEDGER_PREFIX
+               "%.*s/ --missing-only`, or open it with `flotilla ledger resume %.*s "
+               "--accept-damage`, after which a lost id can pay again",
+               len, name, len, name);
+}
+
 void ledger_marker_explain(struct buf *out, struct slice ledger,
                            const struct ledger_marker *marker) {
     const int len = (int)ledger.len;
     const char *name = (const char *)ledger.data;
     ASSERT(marker->kind != LEDGER_MARKER_NONE);
     buf_printf(out, "the ledger %.*s ", len, name);
+    if (marker->is_torn && ledger_marker_leaves_whole(marker->kind)) {
+        explain_tear(out, ledger, marker->kind);
+        return;
+    }
     switch (marker->kind) {
     case LEDGER_MARKER_PAUSING:
         buf_printf(out, "is partly paused; repeating its pause or drop finishes that, and");

@@ -20,6 +20,9 @@
  * version tells whether the command lives. Release 0.6.0 renews only a load's. So from cluster
  * version 10, the other markers promise it with a last word, "renewed".
  *
+ * From that version, "torn" comes before it if an unsafe recovery may have lost rows. The word
+ * stays until a repair, a drop, or a resume with consent.
+ *
  * Threads: any. */
 #ifndef FLOTILLA_LEDGER_ROWS_MARKER_H
 #define FLOTILLA_LEDGER_ROWS_MARKER_H
@@ -30,6 +33,7 @@
 /* It allows for a slow request, and for the oracle's leap at an election. */
 #define LEDGER_MARKER_ABANDONED_AFTER_MS 20000U
 #define LEDGER_MARKER_RENEWED_CLUSTER_VERSION 10U
+#define LEDGER_MARKER_TORN_CLUSTER_VERSION 10U
 
 enum ledger_marker_kind {
     LEDGER_MARKER_NONE,
@@ -50,6 +54,7 @@ struct ledger_marker {
     enum ledger_marker_kind kind;
     uint64_t source, moment; /* 0: not stated */
     bool stays_paused;
+    bool is_torn;
     bool is_renewed; /* it says so */
 };
 

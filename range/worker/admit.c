@@ -284,6 +284,34 @@ static bool check_safeguards(const struct admission *call, const struct txn_comm
     return false;
 }
 
+static bool has_bookkeeping(const struct txn_command *command) {
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (command->ops[i].is_bookkeeping) return true;
+    return false;
+}
+
+/* An unsafe recovery keeps a ledger's calls out of the ranges that it has recovered, until it has
+ * paused the ledger. Only those ranges have a term or an epoch as high as its floor. After
+ * UNAVAILABLE, a router would keep the accounts locked, and so keep the pause waiting. */
+static bool check_bar(const struct admission *call, const struct txn_command *command) {
+    const struct range_store *store = call->worker->store;
+    const struct range_replica *replica = call->replica;
+    const uint64_t floor = atomic_load(&store->bar_floor);
+    if (floor == 0 ||
+        (raft_term(replica->raft) < floor && replica->descriptor.epoch.span_version < floor) ||
+        !has_bookkeeping(command) ||
+        clock_monotonic_us(store->clock) >= atomic_load(&store->bar_until_us))
+        return true;
+    const struct slice text = SLICE_LITERAL("an unsafe recovery is about to pause this ledger");
+    if (command->part && txn_part_is_of_group(command->part))
+        range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_DENIED,
+                          text);
+    else
+        range_refuse_invalid(call->worker, call->client, call->request.call_id, REASON_NOT_WRITTEN,
+                             text);
+    return false;
+}
+
 static bool has_lock_waits(const struct range_replica *replica) {
     return replica->watches->behind_locks > 0 ||
            !list_empty(&replica->lock_waits->behind_locks.requests);
@@ -316,7 +344,9 @@ static void admit_write(struct admission *call) {
     if (!check_disk(call, &command)) return;
     enum feature feature = txn_command_feature(&command);
     if (feature != FEATURE_PLAIN_WRITES && !check_feature(call, feature)) return;
-    if (!check_open_for(call, &command) || !check_safeguards(call, &command)) return;
+    if (!check_open_for(call, &command) || !check_safeguards(call, &command) ||
+        !check_bar(call, &command))
+        return;
     bool is_step = command.part != NULL;
     if (!check_command(call, &command) || !check_room_for(call, bytes.len, command.part)) return;
     if (!check_journals(call, &command) || !check_time(call, is_step)) return;

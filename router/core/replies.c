@@ -228,6 +228,8 @@ static void on_invalid(struct router_part *part, const struct range_reply *reply
     part->call->met_standby = reason == REASON_STANDBY;
     if ((reason == REASON_COMPACTED || reason == REASON_FUTURE) && !router_call_changes(part->call))
         router_call_finish(part->call, &told);
+    else if (reply->reason == REASON_NOT_WRITTEN) /* it will pass, but no lock is to await that */
+        router_part_refuse(part, ROUTER_UNAVAILABLE, reply->text);
     else
         router_part_refuse(part, ROUTER_INVALID, reply->text);
 }

@@ -275,6 +275,18 @@ Test(ledger_copier, a_deleted_ledger_can_be_paused_until_it_is_restored) {
     expect(view(), before);
 }
 
+Test(ledger_copier, a_torn_ledger_opens_only_after_a_repair_or_with_consent) {
+    book_the_past();
+    succeed(TASK(PAUSE, .marks_torn = true));
+    succeed(TASK(PAUSE));
+    expect_refusal(TASK(RESUME), "torn");
+    succeed(TASK(RESUME, .accepts_damage = true));
+    erase(PREFIX);
+    succeed(TASK(PAUSE, .may_be_empty = true, .marks_torn = true));
+    succeed(TASK(RESTORE));
+    succeed(TASK(RESUME));
+}
+
 /* ---- discards ---- */
 
 #define OPEN_DRAFT \
@@ -623,15 +635,15 @@ Test(ledger_copier, a_marker_survives_its_text) {
     struct prng prng;
     prng_init(&prng, 94);
     for (unsigned round = 0; round < 1000; round++) {
-        struct ledger_marker marker = {1 + round % LEDGER_MARKER_DROP, .stays_paused = round % 3,
-                                       .is_renewed = round % 2};
+        struct ledger_marker marker = {1 + round % LEDGER_MARKER_DROP, .is_torn = round % 7 < 3,
+                                       .stays_paused = round % 3, .is_renewed = round % 2};
         if (round % 5) marker.source = prng_next(&prng);
         if (round % 7) marker.moment = prng_next(&prng);
         struct slice text = ledger_marker_encode(&rig.arena, &marker);
         const struct ledger_marker read = ledger_marker_decode(text);
         cr_assert(read.kind == marker.kind && read.source == marker.source &&
-                  read.moment == marker.moment && read.stays_paused == marker.stays_paused &&
-                  read.is_renewed == marker.is_renewed);
+                  read.is_torn == marker.is_torn && read.moment == marker.moment &&
+                  read.stays_paused == marker.stays_paused && read.is_renewed == marker.is_renewed);
         text.len--;
         cr_assert_eq(ledger_marker_decode(text).kind, LEDGER_MARKER_UNKNOWN);
     }

@@ -1,0 +1,40 @@
+/* The part of `admin unsafe-recover` that names and pauses the ledgers that it tears
+ * (ledger/copier/tears.h). Every function ends within seconds, and none can fail the recovery.
+ *
+ *   ledgers: [{name, paused, paused_in_time, command (that is left to run; null: none)}],
+ *   ledgers_complete (false: others may be torn too) */
+#ifndef FLOTILLA_CMD_ADMIN_TORN_LEDGERS_H
+#define FLOTILLA_CMD_ADMIN_TORN_LEDGERS_H
+
+#include <stdio.h>
+
+#include "ledger/copier/tears.h"
+#include "program/maintenance.h"
+#include "range/unsafe_plan.h"
+
+/* The owner sets the first three in a zeroed one. */
+struct torn_ledgers {
+    struct maintenance *session;
+    const char *placement;
+    uint32_t cluster_version;
+    struct router_runtime *runtime; /* NULL: no ledger's key is lost */
+    struct ledger_tears tears;
+    uint64_t floor;     /* of the bar; 0: there is none */
+    uint64_t barred_us; /* when its last renewal began */
+    bool has_lapsed;    /* some node has been without it */
+};
+
+void torn_ledgers_find(struct torn_ledgers *torn, const struct range_unsafe_step *steps,
+                       size_t step_count);
+/* Keeps the calls of ledgers out of the ranges that are recovered with this floor. Call it before
+ * the first step, and then every few seconds. */
+void torn_ledgers_bar(struct torn_ledgers *torn, uint64_t floor);
+/* After the steps: tries to pause each ledger, and lifts the bar. */
+void torn_ledgers_pause(struct torn_ledgers *torn);
+void torn_ledgers_print_plan(const struct torn_ledgers *torn, FILE *text);
+void torn_ledgers_print_result(const struct torn_ledgers *torn, FILE *text);
+void torn_ledgers_add_json(const struct torn_ledgers *torn, cJSON *object);
+/* Before the session is closed. */
+void torn_ledgers_done(struct torn_ledgers *torn);
+
+#endif
