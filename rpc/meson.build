@@ -107,6 +107,7 @@ rpc_sources = grpc_compat_sources + files(
   'link/peers.c',
   'link/protocol_probe.c',
   'link/unary_caller.c',
+  'node/abandoned_ledgers.c',
   'node/blockers.c',
   'node/lock_wait_messages.c',
   'node/lock_wait_print.c',

@@ -33,6 +33,7 @@
 #include "rpc/grpc/server/local.h"
 #include "rpc/grpc/server/timing.h"
 #include "rpc/kv/kv_service.h"
+#include "rpc/node/abandoned_ledgers.h"
 #include "rpc/node/node_activity.h"
 #include "rpc/node/node_lag.h"
 #include "rpc/node/node_maintenance.h"
@@ -86,6 +87,7 @@ struct node_process {
     struct disk_watch disk;
     struct rpc_catch_up *catch_up; /* from the first address book on */
     struct rpc_timer drain_timer;
+    struct rpc_ledger_watch *ledger_watch;
     struct range_drain drain;
 };
 
@@ -358,6 +360,8 @@ static void registered(void *ctx, enum status status, struct slice text,
     };
     if (process->options.quiesce_ms == 0) rpc_node_keep_streams(process->node);
     rpc_node_start(process->node, process->store, &rpc_identity);
+    process->ledger_watch =
+        rpc_ledger_watch_new(process->daemon.loop, process->store, process->daemon.engine);
     process->role = node_role_new(process->daemon.engine, process->placement);
     placement_client_start_node(process->placement, &(struct placement_client_node){
                                                         .store = process->store,
@@ -611,6 +615,7 @@ static enum status prepare(void *ctx, struct buf *error) {
     router_metrics_register();
     rpc_timing_register(process->options.slow_ms * 1000);
     lease_metrics_register();
+    rpc_ledger_metrics_register();
     name_in_log(process);
     choose_budget(process);
     enum status status = node_options_check(&process->options, error);
@@ -654,6 +659,7 @@ static void end(void *ctx) {
 static void close_node(void *ctx) {
     struct node_process *process = ctx;
     if (process->store) {
+        rpc_ledger_watch_free(process->ledger_watch);
         rpc_node_stop(process->node);
         router_runtime_unset_store(process->router);
         client_loops_unset_store(&process->loops);

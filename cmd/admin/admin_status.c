@@ -100,6 +100,7 @@ struct status_command {
     struct asked *nodes;
     uint32_t count, waiting;
     bool all_answered;
+    uint64_t now_ts; /* of the oracle; 0: unknown */
 };
 
 static void forget_answers(struct status_command *command) {
@@ -382,13 +383,49 @@ static void ask_cluster(struct status_command *command) {
     name_blockers(command);
 }
 
+static void time_came(void *ctx, const struct control_reply *reply) {
+    struct status_command *command = ctx;
+    command->answered = true;
+    if (reply->status == STATUS_OK && !reply->facts.restoring)
+        command->now_ts = reply->facts.now_ts;
+}
+
+/* The markers at a standby are its primary's, and as old as it lags. */
+static uint64_t ask_time(void *ctx) {
+    struct status_command *command = ctx;
+    const struct placement_client_config config = {.loop = command->loop,
+                                                   .addresses = command->options.placement,
+                                                   .timeout_ms =
+                                                       (uint32_t)command->options.timeout_ms};
+    struct placement_client *placement;
+    struct buf error = {0};
+    if (!command->report.standby.known &&
+        placement_client_new(&config, &error, &placement) == STATUS_OK) {
+        command->answered = false;
+        /* Of the requests that tell the time, this one needs only the permission monitor. */
+        placement_client_control(placement, &(struct control_request){.op = CONTROL_LIST},
+                                 time_came, command);
+        rpc_loop_wait(command->loop, &command->answered);
+        placement_client_free(placement);
+    }
+    buf_done(&error);
+    return command->now_ts;
+}
+
+static void add_abandoned_ledger(void *ctx, const char *what, const char *advice) {
+    struct placement_report *report = &((struct status_command *)ctx)->report;
+    placement_report_add_trouble(report, slice_from_text(what),
+                                 arena_copy_text(&report->arena, slice_from_text(advice)));
+}
+
 static void name_paused_ledgers(struct status_command *command, struct buf *lines) {
     struct rpc_client **nodes =
         (struct rpc_client **)memory_alloc((command->count + 1) * sizeof(*nodes));
     for (uint32_t i = 0; i < command->count; i++)
         nodes[i] = command->nodes[i].ok ? command->nodes[i].client : NULL;
-    const struct rpc_ledger_question question = {command->loop, nodes, command->count,
-                                                 command->options.timeout_ms * 1000};
+    const struct rpc_ledger_question question = {
+        command->loop, nodes,    command->count,      command->options.timeout_ms * 1000,
+        command,       ask_time, add_abandoned_ledger};
     command->report.has_ledger = rpc_node_report_paused_ledgers(&question, command->json, lines);
     memory_free((void *)nodes);
 }

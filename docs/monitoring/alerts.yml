@@ -178,6 +178,15 @@ groups:
           summary: "{{ $labels.job }}: timestamps are {{ $value | humanizeDuration }} ahead."
           description: "Correct the clock of placement's leader if it is behind. Otherwise wait."
 
+      - alert: FlotillaLedgerAbandoned
+        # An operator's pause does not count, and neither does a command that still runs.
+        expr: sum by (job) (flotilla_ledgers_abandoned) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value }} ledgers take no payments since a command died."
+          description: "`flotilla admin status` names them, and the command that opens each."
+
       - alert: FlotillaGiveBackRefused
         expr: max by (job) (flotilla_lease_refused_holds) > 0
         labels: {severity: warning}

@@ -3,9 +3,11 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "flotilla/v1/node.pb-c.h"
 #include "ledger/rows/marker.h"
 #include "rpc/grpc/message.h"
+#include "storage/mvcc.h"
 
 #define STATUS_METHOD "/flotilla.v1.Node/Status"
 
@@ -69,7 +71,24 @@ static int compare_names(const void *a, const void *b) {
                   ((const Flotilla__V1__PausedLedger *)b)->name);
 }
 
-static void add_ledger(const Flotilla__V1__PausedLedger *paused, cJSON *list, struct buf *lines) {
+static bool is_abandoned(const Flotilla__V1__PausedLedger *paused, uint64_t now_ts) {
+    const struct ledger_marker marker = ledger_marker_decode(slice_from_text(paused->marker));
+    return ledger_marker_is_abandoned(&marker, paused->version, now_ts);
+}
+
+static void tell_abandoned(const struct rpc_ledger_question *question, const char *name,
+                           const char *advice) {
+    struct buf what = {0};
+    buf_printf(&what, "%s%s takes no payments, and the command that has paused it has stopped",
+               name ? "the ledger " : "a ledger", name ? name : "");
+    question->abandoned(question->ctx, buf_text(&what),
+                        name ? advice : "run `flotilla admin status` as a user who may read it");
+    buf_done(&what);
+}
+
+static void add_ledger(const struct rpc_ledger_question *question,
+                       const Flotilla__V1__PausedLedger *paused, uint64_t now_ts, cJSON *list,
+                       struct buf *lines) {
     const struct ledger_marker marker = ledger_marker_decode(slice_from_text(paused->marker));
     const bool is_named = ledger_name_is_valid(slice_from_text(paused->name));
     cJSON *object = json_add_object(list, NULL);
@@ -82,8 +101,24 @@ static void add_ledger(const Flotilla__V1__PausedLedger *paused, cJSON *list, st
     json_add_text(object, "cause", ledger_marker_name(marker.kind));
     json_add_u64(object, "version", paused->version);
     json_add_text(object, "advice", buf_text(&advice));
-    buf_printf(lines, "PAUSED: %s\n", buf_text(&advice));
+    json_add_bool(object, "abandoned", is_abandoned(paused, now_ts));
+    if (is_abandoned(paused, now_ts))
+        tell_abandoned(question, is_named ? paused->name : NULL, buf_text(&advice));
+    else
+        buf_printf(lines, "PAUSED: %s\n", buf_text(&advice));
     buf_done(&advice);
+}
+
+/* The time at which the search began, so that a slow search lets no marker seem old. */
+static uint64_t start_ts(const struct rpc_ledger_question *question, const struct search *search) {
+    const uint64_t start_us = search->deadline_us - question->timeout_us;
+    for (size_t i = 0; i < search->count; i++) {
+        if (!is_abandoned(&search->found[i], UINT64_MAX)) continue;
+        const uint64_t now_ts = question->now_ts(question->ctx);
+        const uint64_t passed_ms = (rpc_loop_now_us(search->loop) - start_us) / 1000;
+        return now_ts - min_u64(now_ts, passed_ms << MVCC_TS_COUNTER_BITS);
+    }
+    return 0;
 }
 
 bool rpc_node_report_paused_ledgers(const struct rpc_ledger_question *question, cJSON *status,
@@ -97,12 +132,13 @@ bool rpc_node_report_paused_ledgers(const struct rpc_ledger_question *question, 
         if (nodes[i].client) ask(&nodes[i], SLICE_LITERAL(ACCESS_LEDGER_PREFIX));
     }
     if (search.waiting > 0) rpc_loop_wait(search.loop, &search.has_ended);
+    const uint64_t now_ts = start_ts(question, &search);
     if (search.found) qsort(search.found, search.count, sizeof(*search.found), compare_names);
     for (size_t i = 0; search.found && i < search.count; i++) {
         const Flotilla__V1__PausedLedger *paused = &search.found[i];
         /* Two nodes tell of it if its range's leader has just changed. */
         if (i == 0 || !paused->name[0] || compare_names(paused - 1, paused) != 0)
-            add_ledger(paused, list, lines);
+            add_ledger(question, paused, now_ts, list, lines);
     }
     json_add_bool(status, "paused_ledgers_complete", !search.lacks_node && !search.is_cut_short);
     if (search.is_cut_short)

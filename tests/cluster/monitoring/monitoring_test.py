@@ -194,6 +194,35 @@ class Incidents(unittest.TestCase):
         self.provoked.add("FlotillaGiveBackRefused")
         expect_firing(self.before, later, ["FlotillaGiveBackRefused"], "FlotillaGiveBack.*")
 
+    def test_1_a_ledger_is_abandoned(self):
+        def ledgers():
+            return {each["name"]: each["abandoned"] for each in (c.status() or {}).get("paused_ledgers", [])}
+
+        def counted():
+            return sum(sample(node, "flotilla_ledgers_abandoned") for node in c.nodes)
+
+        def write(*words):
+            code, _, error = run([*words, "--router", c.router_address, "--timeout-ms", 30000])
+            assert code == 0, error
+
+        def only_the_dead_one():
+            write("put", "@ledger:alive/", "preparing renewed")
+            return ledgers() == {"alive": False, "dead": True, "meant": False, "old": False} and counted() == 1
+
+        for name, marker in ("meant", "paused"), ("old", "preparing"), ("dead", "preparing renewed"):
+            write("put", f"@ledger:{name}/", marker)
+        wait_until("only the ledger without renewals is abandoned", only_the_dead_one, 180, 1)
+        self.expect("LedgerAbandoned")
+        code, out, _ = run(["admin", "status", "--check", "--json", "--placement", c.placement_address,
+                            "--certs-dir", c.certs("root")])
+        advice = [each["advice"] for each in json.loads(out)["findings"] if "ledger dead" in each["what"]]
+        self.assertEqual(code, 1)
+        self.assertIn("`flotilla ledger resume dead`", advice[0])
+        for name in "dead", "alive":
+            write("ledger", "resume", name, "--accept-damage")
+        wait_until("pauses alone are healthy", lambda: counted() == 0 and (c.status() or {}).get("healthy"), 180, 0.5)
+        self.expect(silent=["LedgerAbandoned"])
+
     def test_1_timestamps_are_ahead_or_run_short(self):
         for alert, part in [("FlotillaTimestampsAhead", "timestamp_lead"),
                             ("FlotillaTimestampsRunShort", "timestamp_throttled")]:

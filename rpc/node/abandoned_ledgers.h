@@ -1,0 +1,29 @@
+/* Counts the ledgers whose marker's command has died (ledger/rows/marker.h), for an alert. The node
+ * searches the ranges that it leads every few seconds, as for the status (paused_ledgers.h).
+ *
+ * Its wall clock may differ from the oracle. So a marker's age is the time for which the node has
+ * seen the same version.
+ *
+ * Threads: the loop thread. */
+#ifndef FLOTILLA_RPC_NODE_ABANDONED_LEDGERS_H
+#define FLOTILLA_RPC_NODE_ABANDONED_LEDGERS_H
+
+#include "base/telemetry/metrics.h"
+#include "range/store.h"
+#include "rpc/grpc/loop.h"
+
+#define RPC_LEDGER_METRICS(X)              \
+    X(ledgers_abandoned, GAUGE, "ledgers", \
+      "ledgers in the led ranges that a command has left paused when it died")
+
+METRICS_DECLARE(RPC_LEDGER_METRICS)
+void rpc_ledger_metrics_register(void); /* once per process, before threads start */
+
+struct rpc_ledger_watch;
+
+/* Borrows all three. */
+struct rpc_ledger_watch *rpc_ledger_watch_new(struct rpc_loop *loop, struct range_store *store,
+                                              struct storage_engine *engine);
+void rpc_ledger_watch_free(struct rpc_ledger_watch *watch); /* NULL is fine */
+
+#endif
