@@ -152,6 +152,7 @@ struct ledger_reply {
     struct ledger_decline decline;
     struct router_reply failure; /* FAILED: its code, reason and retry_after_us */
     bool awaits_seal;            /* FAILED: only because an account is importing */
+    bool is_unused;              /* the ledger's name was never used, so nothing is stored */
     /* One after a call about an account, also of a statement, unless it is NOT_FOUND. */
     uint32_t account_count;
     const struct ledger_account *accounts; /* of a statement, the balances are the closing ones */

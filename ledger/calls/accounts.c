@@ -1,6 +1,7 @@
 /* Opens and changes accounts. A change reads the account, and guards the versions of its terms and
  * data. Its write adds a line to the account's history, and decides its id (decision.h). An opening
  * needs no decision: the account exists after every final answer, so no later attempt can write.
+ * If the ledger has no catalog entry, the opening's write makes it.
  *
  * A ceiling needs the counter `posted`, which most accounts do without. To give an account one
  * under load, a first write makes all later transfers count. From then on, what that counter lacks
@@ -10,6 +11,7 @@
 #include "ledger/calls/redact.h"
 #include "ledger/calls/undecided.h"
 #include "ledger/calls/validate.h"
+#include "ledger/rows/catalog.h"
 
 enum { TERMS, DATA, AVAILABLE, HELD, POSTED, ROWS };
 
@@ -99,10 +101,16 @@ static void on_existing(struct ledger_call *call, const struct router_reply *rep
                            LEDGER_TEXT(id));
 }
 
+static void look_for_entry(struct ledger_call *call);
+
+/* The first guard is the marker's, and a second one the catalog entry's. */
 static void on_opened(struct ledger_call *call, const struct router_reply *reply) {
     const struct run *run = call->state;
     if (reply->outcome->result == TXN_REFUSED_GUARD) {
-        ledger_call_paused(call);
+        if (reply->outcome->index == 0)
+            ledger_call_paused(call);
+        else
+            look_for_entry(call);
         return;
     }
     if (reply->outcome->result != TXN_DONE) {
@@ -116,21 +124,48 @@ static void on_opened(struct ledger_call *call, const struct router_reply *reply
     answer_written(call);
 }
 
-void ledger_open_begin(struct ledger_call *call) {
+static void write_opening(struct ledger_call *call, bool makes_entry) {
     const struct ledger_change *change = &call->request->change;
-    struct run *run = run_new(call);
+    const struct slice ledger = call->request->ledger;
+    const struct ledger_catalog_entry none = {0};
+    struct run *run = call->state;
     run->terms = change->terms;
     if (run->terms.state == 0) run->terms.state = LEDGER_OPEN;
     run->terms.counts_posted = run->terms.ceiling.is_set;
     run->terms.imported_ms = run->terms.imported_version = 0;
-    run->terms.copy = ledger_memory_usual_copy(call->env.memory, call->request->ledger);
+    run->terms.copy = ledger_memory_usual_copy(call->env.memory, ledger);
     begin_write(call);
     add_op(run, ledger_op_on(TXN_OP_INSERT, run->keys[TERMS],
                              ledger_terms_encode(&call->arena, &run->terms)));
     /* A put, so that an audit rule records who has opened the account. */
     add_op(run, ledger_op_on(TXN_OP_PUT, run->keys[DATA], change->data));
     add_history(call, LEDGER_CHANGED_OPENED, 0);
+    if (makes_entry) {
+        run->guards[run->command.guard_count++] = ledger_catalog_guard(&call->arena, ledger, &none);
+        add_op(run, ledger_catalog_put(&call->arena, ledger, &none));
+        run->command.reserved = true; /* so it needs no permission of its own */
+    }
     ledger_call_write(call, run->command, on_opened);
+}
+
+static void on_entry(struct ledger_call *call, const struct router_reply *reply) {
+    const bool exists = reply->rows->version > 0;
+    if (exists) ledger_memory_note_entry(call->env.memory, call->request->ledger);
+    write_opening(call, !exists);
+}
+
+static void look_for_entry(struct ledger_call *call) {
+    const struct slice key = ledger_catalog_key(&call->arena, call->request->ledger);
+    ledger_call_peek(call, &key, 1, on_entry);
+}
+
+void ledger_open_begin(struct ledger_call *call) {
+    run_new(call);
+    if (ledger_catalog_is_on(call->env.cluster_version) &&
+        !ledger_memory_has_entry(call->env.memory, call->request->ledger))
+        look_for_entry(call);
+    else
+        write_opening(call, false);
 }
 
 /* ---- changing ---- */
@@ -316,6 +351,11 @@ static void refuse_unknown_account(struct ledger_call *call) {
                                       LEDGER_TEXT(request->ledger), LEDGER_TEXT(request->id)));
 }
 
+static void refuse_unused_name(struct ledger_call *call) {
+    call->read_again = read_account;
+    ledger_call_lacks_account(call);
+}
+
 static void on_account(struct ledger_call *call, const struct router_reply *reply) {
     struct run *run = call->state;
     const struct slice id = call->request->id;
@@ -334,7 +374,7 @@ static void on_account(struct ledger_call *call, const struct router_reply *repl
     else if (exists)
         judge_change(call, &before, rows);
     else if (ledger_call_has_id(call))
-        ledger_call_if_any_account(call, refuse_unknown_account);
+        ledger_call_if_any_account(call, refuse_unknown_account, refuse_unused_name);
     else
         refuse_unknown_account(call);
 }

@@ -30,12 +30,13 @@ struct exception {
 struct tables {
     struct usual usual[LEDGER_SLOTS];
     struct exception exceptions[EXCEPTION_SLOTS];
+    uint64_t entries[LEDGER_SLOTS]; /* hashes of names that are in the catalog */
 };
 
 struct ledger_memory {
     struct prng prng;
     uint64_t issued_ts, asked_us;
-    struct tables *tables; /* NULL until terms are noted */
+    struct tables *tables; /* NULL until terms or an entry are noted */
 };
 
 struct ledger_memory *ledger_memory_new(uint64_t seed) {
@@ -73,6 +74,19 @@ uint64_t ledger_memory_now_ms(const struct ledger_memory *memory, uint64_t now_u
     const uint64_t since_us = now_us - memory->asked_us;
     if (memory->issued_ts == 0 || since_us > TIME_FRESH_US) return 0;
     return (memory->issued_ts >> MVCC_TS_COUNTER_BITS) + since_us / 1000 + 1;
+}
+
+/* ---- catalog entries ---- */
+
+void ledger_memory_note_entry(struct ledger_memory *memory, struct slice ledger) {
+    if (!memory->tables) memory->tables = MEMORY_NEW(struct tables);
+    const uint64_t hash = checksum64(ledger);
+    memory->tables->entries[hash % LEDGER_SLOTS] = hash;
+}
+
+bool ledger_memory_has_entry(const struct ledger_memory *memory, struct slice ledger) {
+    const uint64_t hash = checksum64(ledger);
+    return memory->tables && memory->tables->entries[hash % LEDGER_SLOTS] == hash;
 }
 
 /* ---- terms ---- */

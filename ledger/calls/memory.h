@@ -17,6 +17,11 @@ uint64_t ledger_memory_issued_ts(const struct ledger_memory *memory);
 /* The oracle's milliseconds, or a little more. 0: no timestamp has been seen lately. */
 uint64_t ledger_memory_now_ms(const struct ledger_memory *memory, uint64_t now_us);
 
+/* ---- catalog entries, which nothing deletes ---- */
+
+void ledger_memory_note_entry(struct ledger_memory *memory, struct slice ledger); /* it exists */
+bool ledger_memory_has_entry(const struct ledger_memory *memory, struct slice ledger);
+
 /* ---- terms ---- */
 
 /* False: guesses in this ledger have lately been wrong too often. */

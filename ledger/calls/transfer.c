@@ -1,7 +1,7 @@
 /* Makes one transfer. tests/models/ledger.pml checks these rules:
  *
  * 1. The write inserts the id's record, and so does a decline before anybody hears of it. So an id
- *    has one outcome, whichever calls race.
+ *    has one outcome, whichever calls race. Only a name that was never used stores no decline.
  * 2. The write guards the terms that it has used, whether they were read or guessed.
  * 3. A guess gives no answer but DONE. Every other answer follows a read, of one snapshot, and a
  *    record that this read finds comes before all else.
@@ -307,8 +307,18 @@ static void on_live(struct ledger_call *call) {
     record_decline(call, run->record.decline);
 }
 
+static void on_unused(struct ledger_call *call) {
+    struct run *run = call->state;
+    call->reply.decline = run->record.decline;
+    run->record.decline = (struct ledger_decline){0};
+    call->read_again = read_facts;
+    ledger_call_refuse(call, LEDGER_DECLINED,
+                       "there is no ledger %.*s; check its name, or open its accounts first",
+                       LEDGER_TEXT(call->request->ledger));
+}
+
 static void on_no_account(struct ledger_call *call) {
-    ledger_call_if_live(call, on_live);
+    ledger_call_if_live(call, on_live, on_unused);
 }
 
 /* Invariant 5, for a cause that rests on no account's terms. */
@@ -316,9 +326,9 @@ static void decline_if_live(struct ledger_call *call, struct ledger_decline decl
     struct run *run = call->state;
     run->record.decline = decline;
     if (decline.cause == LEDGER_CAUSE_NO_TRANSFER)
-        ledger_call_if_live(call, on_live);
-    else
-        ledger_call_if_any_account(call, on_live); /* an import changes no original */
+        ledger_call_if_live(call, on_live, on_unused);
+    else /* an import changes no original */
+        ledger_call_if_any_account(call, on_live, on_unused);
 }
 
 /* False: the call has gone on otherwise. */

@@ -1,5 +1,7 @@
 #include "ledger/calls/undecided.h"
 
+#include "ledger/rows/catalog.h"
+
 #define RETRY_AFTER_US 250000U
 #define ACCOUNTS_SAMPLED 32U
 #define TRACE_ID SLICE_LITERAL("flotilla:discarded") /* it is stored */
@@ -19,18 +21,51 @@ static void await_accounts(struct ledger_call *call) {
     call->reply = (struct ledger_reply){.failure = not_yet};
     ledger_call_refuse(call, LEDGER_FAILED,
                        "the ledger %.*s has no accounts, so it cannot tell what became of an id. "
-                       "Check its name, or repeat the call when it is set up, imported or restored",
+                       "Repeat the call when it is set up, imported or restored",
                        LEDGER_TEXT(call->request->ledger));
 }
 
 /* It stands in for the state of the call's kind meanwhile. */
 struct sample {
     void *state;
-    ledger_step_fn *then;
+    ledger_step_fn *then, *if_unused;
     bool counts_importing;
-    struct ledger_span directory; /* what is left of it */
+    struct ledger_span unread; /* of the directory, and then of all rows */
     struct slice accounts[ACCOUNTS_SAMPLED];
 };
+
+static void on_any_row(struct ledger_call *call, const struct router_reply *page) {
+    struct sample *sample = call->state;
+    if (page->row_count > 0) {
+        await_accounts(call);
+    } else if (page->more) {
+        sample->unread.start = arena_copy(&call->arena, page->resume);
+        ledger_call_scan(call, call->as_of, sample->unread, 1, on_any_row);
+    } else {
+        call->state = sample->state;
+        call->reply.is_unused = true;
+        sample->if_unused(call);
+    }
+}
+
+static void on_entry(struct ledger_call *call, const struct router_reply *reply) {
+    struct sample *sample = call->state;
+    if (reply->rows->version > 0) {
+        await_accounts(call);
+        return;
+    }
+    sample->unread =
+        ledger_span_of(&call->arena, ledger_prefix(&call->arena, call->request->ledger));
+    ledger_call_scan(call, call->as_of, sample->unread, 1, on_any_row);
+}
+
+static void on_empty_directory(struct ledger_call *call) {
+    const struct slice key = ledger_catalog_key(&call->arena, call->request->ledger);
+    if (ledger_catalog_is_on(call->env.cluster_version))
+        ledger_call_get(call, call->as_of, &key, 1, on_entry);
+    else
+        await_accounts(call);
+}
 
 static void on_terms(struct ledger_call *call, const struct router_reply *reply) {
     const struct sample *sample = call->state;
@@ -65,28 +100,32 @@ static void on_directory(struct ledger_call *call, const struct router_reply *pa
     if (count > 0) {
         ledger_call_get(call, call->as_of, keys, count, on_terms);
     } else if (page->more) {
-        sample->directory.start = arena_copy(&call->arena, page->resume);
-        ledger_call_scan(call, call->as_of, sample->directory, ACCOUNTS_SAMPLED, on_directory);
+        sample->unread.start = arena_copy(&call->arena, page->resume);
+        ledger_call_scan(call, call->as_of, sample->unread, ACCOUNTS_SAMPLED, on_directory);
     } else {
-        await_accounts(call);
+        on_empty_directory(call);
     }
 }
 
-static void take_sample(struct ledger_call *call, ledger_step_fn *then, bool counts_importing) {
+static void take_sample(struct ledger_call *call, ledger_step_fn *then, ledger_step_fn *if_unused,
+                        bool counts_importing) {
     struct arena *arena = &call->arena;
     const struct slice section = ledger_section(arena, call->request->ledger, LEDGER_ROW_DIRECTORY);
     struct sample *sample = arena_alloc(arena, sizeof(*sample));
-    *sample = (struct sample){call->state, then, counts_importing, ledger_span_of(arena, section)};
+    *sample = (struct sample){call->state, then, if_unused, counts_importing,
+                              ledger_span_of(arena, section)};
     call->state = sample;
-    ledger_call_scan(call, call->as_of, sample->directory, ACCOUNTS_SAMPLED, on_directory);
+    ledger_call_scan(call, call->as_of, sample->unread, ACCOUNTS_SAMPLED, on_directory);
 }
 
-void ledger_call_if_live(struct ledger_call *call, ledger_step_fn *then) {
-    take_sample(call, then, false);
+void ledger_call_if_live(struct ledger_call *call, ledger_step_fn *then,
+                         ledger_step_fn *if_unused) {
+    take_sample(call, then, if_unused, false);
 }
 
-void ledger_call_if_any_account(struct ledger_call *call, ledger_step_fn *then) {
-    take_sample(call, then, true);
+void ledger_call_if_any_account(struct ledger_call *call, ledger_step_fn *then,
+                                ledger_step_fn *if_unused) {
+    take_sample(call, then, if_unused, true);
 }
 
 /* ---- discarded accounts ---- */

@@ -71,7 +71,7 @@ static void on_pending(struct ledger_call *call, const struct router_reply *repl
         run->was_refused = false;
     run->pending.record_version = reply->rows[0].version;
     if (reply->rows[0].version == 0) {
-        ledger_call_if_live(call, decline_unknown_id);
+        ledger_call_if_live(call, decline_unknown_id, decline_unknown_id);
         return;
     }
     if (!ledger_call_take_record(call, &reply->rows[0], id, &run->pending.record) ||
@@ -103,7 +103,7 @@ static void on_pending_and_decision(struct ledger_call *call, const struct route
         if (ledger_decision_take(call, &reply->rows[2], &decision))
             ledger_decision_answer(call, &decision, true);
     } else if (reply->rows[0].version == 0) {
-        ledger_call_if_live(call, store_decline);
+        ledger_call_if_live(call, store_decline, decline_unknown_id);
     } else {
         on_pending(call, reply);
     }

@@ -11,7 +11,7 @@ struct call {
     bool shows_terms; /* of an account, in place of its balances */
     /* ---- the answer ---- */
     enum ledger_result result;
-    bool replayed, awaits_seal;
+    bool replayed, awaits_seal, is_unused;
     const char *outcome; /* without the word "replayed" */
 };
 

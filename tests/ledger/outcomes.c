@@ -265,6 +265,7 @@ static void finish(struct answer *answer, struct call *call, const struct ledger
     call->result = reply->result;
     call->replayed = reply->replayed;
     call->awaits_seal = reply->awaits_seal;
+    call->is_unused = reply->is_unused;
     call->outcome = out->len > 0 ? arena_copy_text(&rig.arena, slice_from_buf(out)) + 1 : "none";
     buf_done(out);
     buf_done(&answer->closing);

@@ -143,6 +143,7 @@ static const char *outcome_of(const struct call *call, bool replayed) {
 static bool is_stored(const struct call *call) {
     const struct ledger_request *request = &call->sent.request;
     if (request->op == LEDGER_REDACT) return false; /* its last step does not know */
+    if (call->is_unused) return false;
     if (call->result == LEDGER_DECLINED)
         return request->op == LEDGER_MAKE_TRANSFER || request->change_id.len > 0;
     return call->result == LEDGER_DONE && ledger_permission(request) != ACCESS_READ &&

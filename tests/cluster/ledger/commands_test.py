@@ -108,9 +108,12 @@ class Commands(unittest.TestCase):
         self.flotilla(*reserve, "--fingerprint", "a")
         self.assertIn("which may be done", self.flotilla(*reserve, "--fingerprint", "b", code=1)[1])
 
-    def test_a_ledger_without_accounts_calls_no_transfer_undone(self) -> None:
-        self.flotilla("ledger", "transfer", "emptied", "fund", "bank=-50.00", "ada=50.00",
-                      "--timeout-ms", "500", code=4)
+    def test_only_a_name_that_was_never_used_calls_a_transfer_undone(self) -> None:
+        transfer = ("ledger", "transfer", "emptied", "fund", "bank=-50.00", "ada=50.00")
+        self.flotilla(*transfer, code=1)
+        self.flotilla("ledger", "open", "emptied", "ada", "EUR")
+        self.flotilla("ledger", "drop", "emptied", "--yes")
+        self.flotilla(*transfer, "--timeout-ms", "500", code=4)
 
     def test_the_clients_words_serve_a_ledger(self) -> None:
         moment = str(self.funded)

@@ -188,6 +188,10 @@ static void on_reply(void *ctx, const struct ledger_reply *reply) {
             books->open--;
         return;
     }
+    if (reply->is_unused) { /* it has overtaken the first opening, and has stored nothing */
+        send_later(call, RETRY_US);
+        return;
+    }
     if (reply->result >= LEDGER_DENIED ||
         (reply->result == LEDGER_INVALID && call->request.op != LEDGER_MAKE_TRANSFER &&
          call->request.op != LEDGER_LIST_PENDING))

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "ledger/rows/catalog.h"
 #include "storage/mvcc.h"
 #include "tests/sim/ledger/archiving.h"
 #include "tests/sim/rules/rules.h"
@@ -15,9 +16,12 @@ static void keep_row(struct history *history, struct history_row row) {
 }
 
 static bool on_change(void *ctx, const struct mvcc_change *change) {
+    struct history *history = ctx;
     const struct mvcc_version *version = &change->version;
-    keep_row(ctx, (struct history_row){version->commit_ts, change->key, version->value,
-                                       version->kind == MVCC_DELETE});
+    struct slice ledger;
+    if (ledger_catalog_key_decode(&history->arena, change->key, &ledger)) return true;
+    keep_row(history, (struct history_row){version->commit_ts, change->key, version->value,
+                                           version->kind == MVCC_DELETE});
     return true;
 }
 
