@@ -21,8 +21,9 @@ static const struct config_option pause_options[] = {
 static const struct config_table pause_table = {
     .command = "ledger pause",
     .synopsis = "Pauses a ledger. Until it is resumed, it decides nothing and expires nothing, and "
-                "clients repeat their calls. It can still be read, checked and exported. This "
-                "needs the permissions `read` and `write` on the ledger. " EXIT_CODES,
+                "clients repeat their calls. It can still be read, checked and exported, and its "
+                "accounts can be frozen. This needs the permissions `read` and `write` on the "
+                "ledger. " EXIT_CODES,
     .examples = "  flotilla ledger pause shop\n",
     TABLE_OPTIONS(pause_options),
     LEDGER_OPERANDS(struct pause_options, "", 1, 1),

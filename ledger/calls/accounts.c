@@ -5,7 +5,11 @@
  *
  * A ceiling needs the counter `posted`, which most accounts do without. To give an account one
  * under load, a first write makes all later transfers count. From then on, what that counter lacks
- * stays the same. A second write adds it, and sets the ceiling. */
+ * stays the same. A second write adds it, and sets the ceiling.
+ *
+ * A freeze is the only change that passes an operator's pause. Its write puts the marker again, so
+ * a command that has read the books at rest notices it. The books may be damaged meanwhile, so a
+ * freeze that cannot be done waits for the resume. */
 #include "ledger/calls/booking.h"
 #include "ledger/calls/decision.h"
 #include "ledger/calls/redact.h"
@@ -50,7 +54,19 @@ static void add_guard(struct run *run, const struct range_row *rows, size_t row)
 static void begin_write(struct ledger_call *call) {
     struct run *run = call->state;
     run->command = (struct txn_command){.guard_count = 1, .guards = run->guards, .ops = run->ops};
-    run->guards[0] = ledger_guard_version(ledger_prefix(&call->arena, call->request->ledger), 0);
+    run->guards[0] = ledger_guard_version(ledger_prefix(&call->arena, call->request->ledger),
+                                          call->pause.version);
+}
+
+static bool is_paused(const struct ledger_call *call) {
+    return call->pause.version > 0;
+}
+
+static void send_write(struct ledger_call *call, ledger_reply_fn *then) {
+    struct run *run = call->state;
+    if (is_paused(call))
+        add_op(run, ledger_op_on(TXN_OP_PUT, run->guards[0].key, call->pause.value));
+    ledger_call_write(call, run->command, then);
 }
 
 static void add_history(struct ledger_call *call, uint8_t what, uint64_t place) {
@@ -66,8 +82,9 @@ static void add_history(struct ledger_call *call, uint8_t what, uint64_t place) 
 
 static void answer_written(struct ledger_call *call) {
     const struct run *run = call->state;
-    ledger_memory_note_terms(call->env.memory, call->request->ledger, call->request->id,
-                             &run->terms);
+    if (!is_paused(call)) /* a guess of the pause's stamp would pass the pause */
+        ledger_memory_note_terms(call->env.memory, call->request->ledger, call->request->id,
+                                 &run->terms);
     ledger_call_answer(call, LEDGER_DONE);
 }
 
@@ -145,7 +162,7 @@ static void write_opening(struct ledger_call *call, bool makes_entry) {
         add_op(run, ledger_catalog_put(&call->arena, ledger, &none));
         run->command.reserved = true; /* so it needs no permission of its own */
     }
-    ledger_call_write(call, run->command, on_opened);
+    send_write(call, on_opened);
 }
 
 static void on_entry(struct ledger_call *call, const struct router_reply *reply) {
@@ -192,7 +209,10 @@ static void change_nothing(struct ledger_call *call, struct ledger_decision deci
     struct run *run = call->state;
     run->decision = decision;
     if (ledger_call_has_id(call)) {
-        ledger_decision_store(call, &decision, &run->basis, on_decision_stored);
+        begin_write(call);
+        run->guards[run->command.guard_count++] = run->basis;
+        add_op(run, ledger_decision_insert(call, decision));
+        send_write(call, on_decision_stored);
         return;
     }
     call->read_again = read_account;
@@ -313,7 +333,7 @@ static void write_change(struct ledger_call *call, const struct ledger_terms *be
     if (what != 0) add_history(call, what, call->as_of);
     if (ledger_call_has_id(call)) add_decision(call, what);
     ledger_call_tell_account(call, &run->terms, data);
-    ledger_call_write(call, run->command, on_updated);
+    send_write(call, on_updated);
 }
 
 static void judge_change(struct ledger_call *call, const struct ledger_terms *before,
@@ -356,6 +376,10 @@ static void refuse_unused_name(struct ledger_call *call) {
     ledger_call_lacks_account(call);
 }
 
+static bool can_be_frozen(const struct ledger_terms *terms) {
+    return terms->state == LEDGER_OPEN || terms->state == LEDGER_FROZEN;
+}
+
 static void on_account(struct ledger_call *call, const struct router_reply *reply) {
     struct run *run = call->state;
     const struct slice id = call->request->id;
@@ -371,6 +395,8 @@ static void on_account(struct ledger_call *call, const struct router_reply *repl
     }
     if (ledger_call_has_id(call) && decision->version > 0)
         replay(call, decision);
+    else if (is_paused(call) && !(exists && can_be_frozen(&before)))
+        ledger_call_paused(call);
     else if (exists)
         judge_change(call, &before, rows);
     else if (ledger_call_has_id(call))
@@ -391,7 +417,14 @@ static void read_account(struct ledger_call *call) {
     ledger_call_get(call, LEDGER_NEW_SNAPSHOT, keys, count, on_account);
 }
 
+static bool only_freezes(const struct ledger_request *request) {
+    const struct ledger_change *change = &request->change;
+    return request->op == LEDGER_UPDATE_ACCOUNT && change->terms.state == LEDGER_FROZEN &&
+           !change->sets_floor && !change->sets_ceiling && !change->sets_data && !change->seals;
+}
+
 void ledger_update_begin(struct ledger_call *call) {
     run_new(call);
+    call->passes_pause = only_freezes(call->request);
     read_account(call);
 }

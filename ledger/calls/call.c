@@ -251,7 +251,11 @@ static void on_rows(struct ledger_call *call, const struct router_reply *reply) 
     struct buf text = {0};
     const struct range_row *row = &reply->rows[--asked.row_count];
     if (row->version > 0) marker = ledger_marker_decode(row->value);
-    if (marker.kind == LEDGER_MARKER_NONE ||
+    call->pause = (struct range_row){0};
+    if (marker.kind == LEDGER_MARKER_PAUSED && call->passes_pause)
+        call->pause = (struct range_row){.value = arena_copy(&call->arena, row->value),
+                                         .version = row->version};
+    if (marker.kind == LEDGER_MARKER_NONE || call->pause.version > 0 ||
         (ledger_marker_leaves_whole(marker.kind) && call->only_reads)) {
         call->after_get(call, &asked);
         return;

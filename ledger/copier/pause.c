@@ -34,7 +34,9 @@ static enum ledger_step probe_to_pause(struct ledger_copier *copier, struct ledg
 }
 
 static enum ledger_step claim_to_pause(struct ledger_copier *copier, struct ledger_job *job) {
-    const struct ledger_marker marker = ledger_job_first_marker(job, LEDGER_MARKER_PAUSING);
+    struct ledger_marker marker = job->claim.found;
+    if (marker.kind != LEDGER_MARKER_PAUSED)
+        marker = ledger_job_first_marker(job, LEDGER_MARKER_PAUSING);
     if (!ledger_job_claim(job, marker, false)) return LEDGER_STEP_WAIT;
     /* A recovery may have lost the stamps of an earlier pause. */
     if (marker.kind != LEDGER_MARKER_PAUSED || copier->link->config.marks_torn)

@@ -100,6 +100,8 @@ bool ledger_job_was_paused(const struct ledger_job *job) {
 
 struct ledger_marker ledger_job_first_marker(const struct ledger_job *job,
                                              enum ledger_marker_kind kind) {
+    if (job->claim.found.kind == LEDGER_MARKER_PAUSED)
+        return (struct ledger_marker){kind, .stays_paused = true};
     if (job->is_committed || ledger_job_was_paused(job)) return job->claim.found;
     return (struct ledger_marker){kind};
 }

@@ -115,7 +115,8 @@ bool ledger_job_look(struct ledger_job *job);
 /* With `is_bare`, no account may have changed since the last look. */
 bool ledger_job_claim(struct ledger_job *job, struct ledger_marker marker, bool is_bare);
 bool ledger_job_commit(struct ledger_job *job, struct ledger_marker marker);
-/* A marker of that kind, unless the ledger was found paused or not whole. Then it is that one. */
+/* A marker of that kind, which replaces an operator's pause, since that lets freezes pass. If the
+ * ledger was found paused otherwise, or not whole, it is the marker that was found. */
 struct ledger_marker ledger_job_first_marker(const struct ledger_job *job,
                                              enum ledger_marker_kind kind);
 /* Ends the run's claim, and then the run, if that has a refusal. */

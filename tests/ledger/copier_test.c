@@ -174,7 +174,7 @@ Test(ledger_copier, a_paused_ledger_decides_nothing_and_can_be_read) {
     succeed(TASK(PAUSE));
     expect(
         make(
-            "transfer t bank:-1 ada:1;transfer u ada:-999 bob:999;void tip;freeze ada;open cy EUR"),
+            "transfer t bank:-1 ada:1;transfer u ada:-999 bob:999;void tip;close ada;open cy EUR"),
         "unknown;unknown;unknown;unknown;unknown;");
     rig_wait_ms(3000, true);
     expect(view(), before);
@@ -183,6 +183,30 @@ Test(ledger_copier, a_paused_ledger_decides_nothing_and_can_be_read) {
     expect(make("transfer t bank:-1 ada:1"), "done;");
     rig_wait_ms(3000, true);
     expect(make("post late of=brief"), "declined expired;");
+}
+
+/* The router must not learn the stamp from it. */
+Test(ledger_copier, a_freeze_passes_a_pause_and_lets_nothing_else_pass) {
+    book_the_past();
+    succeed(TASK(PAUSE));
+    rig_forget();
+    expect(make("freeze ada;freeze bank;transfer t bank:-1 ada:1 forced"), "done;done;unknown;");
+    succeed(TASK(RESUME));
+    expect(make("transfer t ada:-1 bob:1"), "declined frozen ada;");
+}
+
+/* Once the repair has its claim, freezes wait. */
+Test(ledger_copier, a_freeze_stops_a_repair_that_has_not_seen_it) {
+    book_the_past();
+    succeed(TASK(PAUSE));
+    overtaking = "freeze ada";
+    cr_assert_str_neq(run_until(TASK(GO_BACK), UINT64_MAX), DONE);
+    cr_assert_str_eq(run_until(TASK(GO_BACK), 1), KILLED);
+    expect(make("freeze bob"), "unknown;");
+    succeed(TASK(GO_BACK));
+    expect(make("freeze bank"), "done;");
+    succeed(TASK(RESUME));
+    expect(make("transfer t ada:-1 bob:1"), "declined frozen ada;");
 }
 
 static void pause_before_unguessed_write(const struct router_request *request) {

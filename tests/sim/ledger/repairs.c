@@ -21,7 +21,8 @@ enum chore { CHORE_COPIER, CHORE_SNAPSHOT, CHORE_DAMAGE };
 
 struct marker_version {
     uint64_t ts;
-    bool is_at_rest; /* from then on */
+    bool is_at_rest;    /* from then on */
+    bool takes_freezes; /* it is an operator's pause */
 };
 
 struct repairs {
@@ -263,17 +264,36 @@ static bool note_marker(void *ctx, const struct mvcc_change *change) {
         (struct marker_version){change->version.commit_ts, change->version.kind != MVCC_DELETE &&
                                                                kind != LEDGER_MARKER_PAUSING &&
                                                                kind != LEDGER_MARKER_PREPARING &&
-                                                               kind != LEDGER_MARKER_DISCARD};
+                                                               kind != LEDGER_MARKER_DISCARD,
+                                kind == LEDGER_MARKER_PAUSED};
     return true;
 }
 
+/* The rule's one exception: a freeze writes the terms, a line of the history and its decision. */
+static bool is_of_freeze(struct arena *arena, const struct mvcc_change *change) {
+    const struct slice value = change->version.value;
+    struct ledger_key key;
+    struct ledger_terms terms;
+    struct ledger_change_record line;
+    struct ledger_decision decision;
+    if (!ledger_key_decode(arena, change->key, &key)) return false;
+    if (key.row == LEDGER_ROW_TERMS)
+        return ledger_terms_decode(value, &terms) && terms.state == LEDGER_FROZEN;
+    if (key.row == LEDGER_ROW_CHANGE)
+        return ledger_change_decode(value, 0, &line) && line.what == LEDGER_CHANGED_STATE &&
+               line.terms.state == LEDGER_FROZEN;
+    return key.row == LEDGER_ROW_DECISION && ledger_decision_decode(value, &decision) &&
+           decision.result == LEDGER_DONE;
+}
+
 static bool judge_change(void *ctx, const struct mvcc_change *change) {
-    const struct repairs *repairs = ctx;
+    struct repairs *repairs = ctx;
     const uint64_t ts = change->version.commit_ts;
     struct marker_version newest = {0};
     for (size_t i = 0; i < repairs->marker_count; i++)
         if (repairs->markers[i].ts < ts && repairs->markers[i].ts > newest.ts)
             newest = repairs->markers[i];
+    if (newest.takes_freezes && is_of_freeze(&repairs->arena, change)) return true;
     if (newest.is_at_rest && slice_has_prefix(change->key, MARKER) &&
         !idmap_get(&repairs->written, hash_of(change->key, change->version.value)))
         sim_broken(repairs->sim, RULE_PAUSED, "%.*s at %" PRIu64 ", paused since %" PRIu64,
