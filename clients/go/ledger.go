@@ -166,6 +166,8 @@ func errorOfResult(answer *kv.TransferResponse, asked *kv.NewTransfer) error {
 		return &failure{kind: ErrDenied, text: answer.Text}
 	case kv.LedgerResult_LEDGER_RESULT_DAMAGED:
 		return &failure{kind: ErrDamaged, text: answer.Text}
+	case kv.LedgerResult_LEDGER_RESULT_UNKNOWN:
+		return &UnknownError{text: answer.Text}
 	}
 	return &UnknownError{text: fmt.Sprintf("the answer has the result %v", answer.Result)}
 }

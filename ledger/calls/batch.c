@@ -5,7 +5,7 @@
  *    request of its own. Reading a few ids first spares a new batch that read.
  * 2. A batch that is told to wait before it has decided anything waits here, since a repeat would
  *    have to pay for its look-up again. Once it has got further, it leaves that to its client.
- * 3. A transfer that awaits the seal of an account does not keep the others from being made.
+ * 3. A transfer that awaits the seal of an account fails alone, as its own outcome.
  * 4. After its first answer, a batch counts as admitted work.
  *
  * One more rule saves work:
@@ -36,7 +36,7 @@
 #define SEQUENCE_PASSES_MAX 16U
 #define FUNDS_PATIENCE_US 2000000U
 
-enum item_state { ITEM_WAITING, ITEM_DEFERRED, ITEM_OPEN, ITEM_AWAITS_SEAL, ITEM_ANSWERED };
+enum item_state { ITEM_WAITING, ITEM_DEFERRED, ITEM_OPEN, ITEM_ANSWERED };
 enum look_up { LOOK_UP_NOT_NEEDED, LOOK_UP_DUE, LOOK_UP_OVER };
 
 struct item {
@@ -60,8 +60,8 @@ struct batch {
     bool is_beginning; /* it is submitting transfers, which may be answered at once */
     bool has_decided;  /* this call has stored an outcome */
     bool is_in_doubt;  /* it may have */
-    /* Failures, which count if their code is not OK. After an obstacle, no transfer begins. */
-    struct router_reply obstacle, unsealed;
+    /* A failure, which counts if its code is not OK. After it, no transfer begins. */
+    struct router_reply obstacle;
 };
 
 static void go_on(struct ledger_call *call);
@@ -72,8 +72,9 @@ static uint64_t left_us(const struct ledger_call *call) {
 }
 
 /* Keeps the first one, unless that only asks for a wait. */
-static void note_failure(struct ledger_call *call, struct router_reply *kept,
-                         const struct router_reply *failure, struct slice text) {
+static void note_obstacle(struct ledger_call *call, const struct router_reply *failure,
+                          struct slice text) {
+    struct router_reply *kept = &((struct batch *)call->state)->obstacle;
     ASSERT_CMP(failure->code, !=, ROUTER_OK);
     if (kept->code != ROUTER_OK && (kept->code != ROUTER_BUSY || failure->code == ROUTER_BUSY))
         return;
@@ -86,7 +87,7 @@ static void note_failure(struct ledger_call *call, struct router_reply *kept,
 static void tell_outcome(struct item *item, const struct ledger_reply *reply) {
     struct ledger_call *call = item->call;
     struct batch *batch = call->state;
-    ASSERT(item->state != ITEM_ANSWERED && reply->result != LEDGER_FAILED);
+    ASSERT(item->state != ITEM_ANSWERED && (reply->result != LEDGER_FAILED || reply->awaits_seal));
     batch->deferred -= item->state == ITEM_DEFERRED;
     item->state = ITEM_ANSWERED;
     batch->answered++;
@@ -117,7 +118,7 @@ static void note_read(struct ledger_call *call, const struct router_reply *reply
     if (reply->code == ROUTER_OK)
         call->is_admitted = true;
     else if (reply->code == ROUTER_BUSY)
-        note_failure(call, &batch->obstacle, reply, router_failure_cause(reply));
+        note_obstacle(call, reply, router_failure_cause(reply));
     else
         batch->look_up = LOOK_UP_OVER;
 }
@@ -210,15 +211,12 @@ static void on_transfer(void *ctx, const struct ledger_reply *reply) {
     batch->open--;
     batch->open_steps -= steps_of(item);
     if (batch->window < WINDOW) batch->window++;
-    if (reply->result != LEDGER_FAILED) {
+    if (reply->result != LEDGER_FAILED || reply->awaits_seal) {
         take_outcome(item, reply);
-    } else if (reply->awaits_seal) {
-        item->state = ITEM_AWAITS_SEAL;
-        note_failure(call, &batch->unsealed, &reply->failure, reply->text);
     } else {
         item->state = ITEM_WAITING;
         batch->is_in_doubt |= reply->failure.code == ROUTER_UNKNOWN;
-        note_failure(call, &batch->obstacle, &reply->failure, reply->text);
+        note_obstacle(call, &reply->failure, reply->text);
     }
     if (!batch->is_beginning) go_on(call);
 }
@@ -321,6 +319,7 @@ static void on_funds(void *ctx, const struct router_reply *reply) {
 
 static void read_funds(struct ledger_call *call) {
     const struct batch *batch = call->state;
+    ASSERT(batch->must_read_funds || batch->deferred > 0);
     struct router_request get = ledger_funds_request(batch->funds);
     get.deadline_us = now_us(call) + FUNDS_PATIENCE_US;
     send_get(call, get, on_funds);
@@ -367,10 +366,8 @@ static void go_on(struct ledger_call *call) {
         wait_or_fail(call);
     else if (batch->look_up == LOOK_UP_DUE)
         read_records(call);
-    else if (batch->must_read_funds || batch->deferred > 0)
-        read_funds(call);
     else
-        fail(call, &batch->unsealed);
+        read_funds(call);
 }
 
 void ledger_submit_batch(const struct ledger_env *env, const struct ledger_request *request,

@@ -5,8 +5,8 @@
 #include "ledger/ledger.h"
 
 struct ledger_batch_events {
-    /* At most once for each transfer, and never FAILED. False: the caller has gone, so no further
-     * transfer begins. */
+    /* At most once for each transfer, and FAILED only if it `awaits_seal`. False: the caller has
+     * gone, so no further transfer begins. */
     bool (*outcome)(void *ctx, uint32_t index, const struct ledger_reply *reply);
     /* DONE if each transfer has had its outcome. Otherwise FAILED, and some may be done. */
     ledger_done_fn *done;

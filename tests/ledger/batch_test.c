@@ -152,8 +152,8 @@ Test(ledger_batch, transfers_that_await_a_seal_hold_up_no_others) {
     make("open old EUR state=importing");
     add(290, "bank:-1 old:1");
     add(10, "bank:-1 ada:1");
-    cr_expect(send_batch() == LEDGER_FAILED && last.made == 10);
-    cr_expect(strstr(last.text, "10 of 300") && strstr(last.text, "old is importing"));
+    cr_expect(send_batch() == LEDGER_DONE && last.made == 10);
+    cr_expect(last.results[289] == LEDGER_FAILED && last.results[290] == LEDGER_DONE);
     make("seal old");
     cr_expect(send_batch() == LEDGER_DONE && last.made == 290);
 }

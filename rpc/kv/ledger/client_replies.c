@@ -21,8 +21,10 @@ static unsigned read_enum(struct reader *reader, unsigned value, unsigned last) 
 static struct ledger_reply read_result(struct reader *reader, Flotilla__V1__LedgerResult result,
                                        const char *text) {
     reader->is_sound &= result != FLOTILLA__V1__LEDGER_RESULT__LEDGER_RESULT_UNSPECIFIED;
-    return (struct ledger_reply){.result = read_enum(reader, result, LEDGER_DAMAGED),
+    struct ledger_reply reply = {.result = read_enum(reader, result, LEDGER_FAILED),
                                  .text = slice_from_text(text)};
+    if (reply.result == LEDGER_FAILED) reply.failure.code = ROUTER_UNKNOWN;
+    return reply;
 }
 
 static struct ledger_decline read_decline(struct reader *reader,

@@ -3,7 +3,7 @@
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/ledger/amounts.h"
 
-_Static_assert((int)LEDGER_DAMAGED == (int)FLOTILLA__V1__LEDGER_RESULT__LEDGER_RESULT_DAMAGED,
+_Static_assert((int)LEDGER_FAILED == (int)FLOTILLA__V1__LEDGER_RESULT__LEDGER_RESULT_UNKNOWN,
                "the enums have the same numbers");
 
 static ProtobufCBinaryData copy_bytes(struct arena *arena, struct slice bytes) {
@@ -246,7 +246,7 @@ Flotilla__V1__TransferResponse *ledger_outcome_to_proto(struct arena *arena,
                                                         const struct ledger_reply *reply) {
     Flotilla__V1__TransferResponse *response =
         KV_NEW(arena, Flotilla__V1__TransferResponse, flotilla__v1__transfer_response);
-    ASSERT_CMP(reply->result, !=, LEDGER_FAILED);
+    ASSERT(reply->result != LEDGER_FAILED || reply->awaits_seal);
     response->result = (Flotilla__V1__LedgerResult)reply->result;
     if (reply->text.len > 0) response->text = kv_printable(arena, reply->text);
     response->replayed = reply->replayed;

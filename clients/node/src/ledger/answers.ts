@@ -1,5 +1,7 @@
 // The outcomes and errors of a ledger's calls, made from the server's messages.
-import { Denied, Invalid, NotDone, Refused, type FlotillaError, type Reason } from "../errors";
+import {
+  Denied, Invalid, NotDone, Refused, Unknown, type FlotillaError, type Reason,
+} from "../errors";
 import type { Account__Output as AccountMessage } from "../generated/flotilla/v1/Account";
 import type { Decline__Output as DeclineMessage } from "../generated/flotilla/v1/Decline";
 import type { LedgerResult__Output as Result } from "../generated/flotilla/v1/LedgerResult";
@@ -104,6 +106,8 @@ export function errorOf(answer: Verdict, asked?: TransferMessage): FlotillaError
       return new Denied(text);
     case "LEDGER_RESULT_DAMAGED":
       return new Damaged(text);
+    case "LEDGER_RESULT_UNKNOWN":
+      return new Unknown(text);
     default:
       throw new Error(`the server's answer has the unexpected result ${result}`);
   }
