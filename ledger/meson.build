@@ -52,6 +52,7 @@ ledger_sources = files(
   'copier/tears.c',
   'copier/walk.c',
   'jobs/archiver.c',
+  'jobs/cataloguer.c',
   'jobs/expirer.c',
   'jobs/expirer_visit.c',
   'ledger.c',

@@ -25,8 +25,8 @@ struct ledger_call {
     uint32_t writes;    /* so far */
     bool is_admitted;
     bool only_reads;
-    /* It goes on during an operator's pause. Each get then leaves the marker's row in `pause`, whose
-     * version is 0 otherwise. The call itself guards that version in its writes. */
+    /* It goes on during an operator's pause. Each get then leaves the marker's row in `pause`,
+     * whose version is 0 otherwise. The call itself guards that version in its writes. */
     bool passes_pause;
     struct range_row pause;
     bool is_waiting;      /* for the reply to a request */

@@ -8,7 +8,9 @@
  * 3. Reads are stale, so they wake no quiet range and wait for no lock. One that may have missed a
  *    write is repeated.
  * 4. A section whose last visit was hindered waits in a lane of its own, which has its own bounds.
- *    So it delays no other. */
+ *    So it delays no other.
+ *
+ * The cataloguer hears of each ledger that a survey lists, or whose directory changes. */
 #include "ledger/jobs/expirer.h"
 
 #include "base/containers/hashmap.h"
@@ -16,7 +18,9 @@
 #include "base/containers/list.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "ledger/jobs/cataloguer.h"
 #include "ledger/jobs/expirer_visit.h"
+#include "ledger/rows/catalog.h"
 #include "range/deadlines.h"
 #include "storage/mvcc.h"
 
@@ -101,6 +105,8 @@ struct ledger_expirer {
     uint32_t retries_left;
     uint32_t surveys, open; /* under way; the latter with the visits */
     bool has_due_surveys;
+    struct ledger_cataloguer *cataloguer;
+    bool has_catalog; /* the cluster has one, and takes writes */
     uint64_t restore_phase;
     uint64_t look_us;
     uint64_t sent_us;            /* when a visit or a page of a survey last began */
@@ -344,6 +350,11 @@ static void end_round(struct led_range *range) {
     rewind_survey(range);
 }
 
+/* A name that has only a marker may never have had an account. */
+static bool is_marker(struct slice key, struct slice ledger) {
+    return key.data + key.len == ledger.data + ledger.len + 1;
+}
+
 static void take_survey_page(struct led_range *range, const struct router_reply *page) {
     struct survey *survey = &range->survey;
     struct slice next = page->more ? page->resume : slice_from_buf(&range->end);
@@ -352,8 +363,11 @@ static void take_survey_page(struct led_range *range, const struct router_reply 
     for (uint32_t i = 0; i < page->row_count; i++) {
         const struct range_row *row = &page->rows[i];
         struct slice name;
-        if (!ledger_of_key(row->key, &name) || slice_equal(name, ledger)) continue;
+        if (!ledger_of_key(row->key, &name) || slice_equal(name, ledger) ||
+            is_marker(row->key, name))
+            continue;
         ledger = name;
+        if (range->expirer->has_catalog) ledger_cataloguer_add(range->expirer->cataloguer, ledger);
         if (row->version <= survey->known_ts) continue;
         struct section *section = section_of(range, ledger);
         section->first_ms = 0;
@@ -429,8 +443,14 @@ static void take_notice(void *ctx, const struct range_deadline_notice *notice) {
     struct led_range *range = find_range(expirer, notice->range_id);
     struct slice ledger;
     struct ledger_key key;
-    if (!range || !ledger_of_key(notice->first_key, &ledger)) return;
+    if (!ledger_of_key(notice->first_key, &ledger)) return;
     arena_reset(&expirer->scratch);
+    if (slice_has_prefix(notice->first_key,
+                         ledger_section(&expirer->scratch, ledger, LEDGER_ROW_DIRECTORY))) {
+        if (expirer->has_catalog) ledger_cataloguer_add(expirer->cataloguer, ledger);
+        return;
+    }
+    if (!range) return;
     const bool is_deadline = ledger_key_decode(&expirer->scratch, notice->first_key, &key);
     struct section *section = section_of(range, ledger);
     section->first_ms = min_u64(section->first_ms, is_deadline ? key.deadline_ms : 0);
@@ -439,16 +459,16 @@ static void take_notice(void *ctx, const struct range_deadline_notice *notice) {
     schedule(section);
 }
 
-/* Whether the span lies within one ledger, and beside its deadlines, as most of a large one do. */
-static bool lacks_deadlines(struct arena *arena, struct ledger_span span) {
+/* Whether the span lies within one ledger, and beside its directory and its deadlines, as most of a
+ * large one do. */
+static bool needs_no_survey(struct arena *arena, struct ledger_span span) {
     struct slice first;
     struct slice last;
     if (!ledger_of_key(span.start, &first) || !ledger_of_key(span.end, &last) ||
         !slice_equal(first, last))
         return false;
-    const struct ledger_span deadlines = deadlines_of(arena, first);
-    return slice_compare(span.end, deadlines.start) <= 0 ||
-           slice_compare(span.start, deadlines.end) >= 0;
+    return slice_compare(span.end, ledger_section(arena, first, LEDGER_ROW_DIRECTORY)) <= 0 ||
+           slice_compare(span.start, deadlines_of(arena, first).end) >= 0;
 }
 
 static struct led_range *add_range(struct ledger_expirer *expirer, uint64_t range_id) {
@@ -470,7 +490,7 @@ static void take_status(void *ctx, const struct range_status *status) {
     expirer->newest_ts = max_u64(expirer->newest_ts, status->last_commit_ts);
     const struct ledger_span span = clip(all, &descriptor->start, &descriptor->end);
     arena_reset(&expirer->scratch);
-    if (slice_compare(span.start, span.end) >= 0 || lacks_deadlines(&expirer->scratch, span))
+    if (slice_compare(span.start, span.end) >= 0 || needs_no_survey(&expirer->scratch, span))
         return;
     struct led_range *range = find_range(expirer, descriptor->range_id);
     if (!range) range = add_range(expirer, descriptor->range_id);
@@ -497,8 +517,12 @@ static bool follow_wall_clock(struct ledger_expirer *expirer) {
 /* A restore and a standby's follower write rows without notice. Both end with a new phase. */
 static void look(struct ledger_expirer *expirer, struct range_store *store) {
     const uint64_t restore_phase = range_store_restore_phase(store);
+    const bool had_catalog = expirer->has_catalog;
+    expirer->has_catalog =
+        ledger_catalog_is_on(range_store_version(store)) && range_store_takes_writes(store);
     const bool knows_all = range_deadlines_take(store, take_notice, expirer) &&
-                           restore_phase == expirer->restore_phase;
+                           restore_phase == expirer->restore_phase &&
+                           had_catalog == expirer->has_catalog;
     expirer->restore_phase = restore_phase;
     LIST_FOR_EACH (link, &expirer->ranges)
         CONTAINER_OF(link, struct led_range, link)->is_led = false;
@@ -516,6 +540,7 @@ static void look(struct ledger_expirer *expirer, struct range_store *store) {
     expirer->has_due_surveys = true;
     expirer->retries_left = RETRIES_PER_LOOK;
     expirer->look_us = now_us(expirer) + LOOK_US;
+    if (expirer->has_catalog) ledger_cataloguer_begin(expirer->cataloguer);
 }
 
 /* ---- entry points ---- */
@@ -538,6 +563,7 @@ struct ledger_expirer *ledger_expirer_new(const struct router_port *port, const 
     struct ledger_expirer *expirer = MEMORY_NEW(struct ledger_expirer);
     expirer->env = (struct ledger_env){
         .memory = ledger_memory_new(seed), .port = *port, .clock = &expirer->clock};
+    expirer->cataloguer = ledger_cataloguer_new(port);
     expirer->node_clock = clock;
     expirer->clock = (struct clock){.ctx = expirer, .wall_ms = read_wall_ms};
     list_init(&expirer->ranges);
@@ -547,5 +573,6 @@ struct ledger_expirer *ledger_expirer_new(const struct router_port *port, const 
 void ledger_expirer_free(struct ledger_expirer *expirer) {
     if (!expirer) return;
     expirer->freed = true;
+    ledger_cataloguer_free(expirer->cataloguer);
     if (expirer->open == 0) destroy(expirer);
 }

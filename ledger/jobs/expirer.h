@@ -1,5 +1,6 @@
 /* Lets pending transfers expire. Every node has an expirer, on its router's thread, which looks
- * after the deadlines in the ranges that the node leads. Two that work at once do no harm. */
+ * after the deadlines in the ranges that the node leads. Two that work at once do no harm.
+ * It also gives the ledgers of these ranges their catalog entries (cataloguer.h). */
 #ifndef FLOTILLA_LEDGER_JOBS_EXPIRER_H
 #define FLOTILLA_LEDGER_JOBS_EXPIRER_H
 

@@ -16,7 +16,7 @@
  * 2. Read it, set your fields, and send ledger_catalog_put under ledger_catalog_guard. A refusal of
  *    that guard means: read again. Fields of unknown tags are kept.
  * 3. A ledger may have rows but no entry yet, as after an upgrade. That reads as an entry without
- *    fields, and a put makes it. A node may make it at any moment.
+ *    fields, and a put makes it. The node that leads its directory makes it within seconds.
  * 4. A client gets, guards and puts the row like any other, also in one write with the marker
  *    (catalog_requests.h). Only a router of its own can scan the entries.
  *

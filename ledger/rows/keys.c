@@ -173,8 +173,11 @@ struct slice ledger_deadlines_of_key(struct slice key) {
     const uint8_t *slash = memchr(key.data, '/', key.len);
     if (!slash) return SLICE_EMPTY;
     const size_t prefix_len = (size_t)(slash + 1 - key.data);
-    const struct slice section = slice_from_text(layouts[LEDGER_ROW_DEADLINE].section);
-    if (!slice_has_prefix(slice_make(slash + 1, key.len - prefix_len), section)) return SLICE_EMPTY;
+    const struct slice rest = slice_make(slash + 1, key.len - prefix_len);
+    struct slice section = slice_from_text(layouts[LEDGER_ROW_DEADLINE].section);
+    if (!slice_has_prefix(rest, section))
+        section = slice_from_text(layouts[LEDGER_ROW_DIRECTORY].section);
+    if (!slice_has_prefix(rest, section)) return SLICE_EMPTY;
     return slice_make(key.data, prefix_len + section.len);
 }
 

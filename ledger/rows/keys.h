@@ -79,8 +79,8 @@ struct slice ledger_prefix(struct arena *arena, struct slice ledger);
 struct slice ledger_section(struct arena *arena, struct slice ledger, enum ledger_row row);
 /* False: the key lies in no ledger. The name is borrowed from it. */
 bool ledger_of_key(struct slice key, struct slice *ret_ledger);
-/* The section of deadlines that the key lies in, borrowed from it. Empty: it lies in none. This is
- * a node's filter for range/deadlines.h. */
+/* The section of deadlines, or the directory, that the key lies in, borrowed from it. Empty: it
+ * lies in neither. This is a node's filter for range/deadlines.h. */
 struct slice ledger_deadlines_of_key(struct slice key);
 
 bool ledger_name_is_valid(struct slice name);

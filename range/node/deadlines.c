@@ -5,8 +5,8 @@
 #include "base/numbers.h"
 #include "range/core/core.h"
 
-/* A deadline's key is shorter. */
-#define KEY_BYTES_MAX 160U
+/* The keys that the node's filter chooses are shorter. */
+#define KEY_BYTES_MAX 208U
 
 struct notice {
     struct bytesmap_node node; /* by range id ‖ the section's prefix */

@@ -113,7 +113,7 @@ Test(ledger_expirer, a_paused_ledger_waits_until_it_is_resumed) {
     for (unsigned i = 0; i < 20; i++)
         authorize("shop", 1);
     rig_put(SLICE_LITERAL(RIG_PREFIX), SLICE_LITERAL("paused"));
-    rig_wait_ms(1000, true);
+    rig_wait_ms(2000, true);
     cr_assert_leq(requests_during(10000), 20);
     cr_assert_eq(pending("shop"), 20);
     rig_delete(SLICE_LITERAL(RIG_PREFIX));
@@ -150,4 +150,34 @@ Test(ledger_expirer, a_damaged_transfer_is_tried_now_and_then) {
     rig_put(held, SLICE_LITERAL("1"));
     rig_wait_ms(11000, true);
     cr_assert_eq(pending("shop"), 0);
+}
+
+/* ---- catalog entries ---- */
+
+/* Deletes all its rows first. */
+static bool is_remembered(const char *ledger) {
+    const struct rig_rows all = rig_scan(slice_from_text(calls_format("@ledger:%s/", ledger)));
+    for (uint32_t i = 0; i < all.count; i++)
+        rig_delete(all.rows[i].key);
+    rig_await();
+    const enum ledger_result result =
+        calls_make_one(calls_format("freeze ada id=f ledger=%s", ledger))->result;
+    cr_assert(result == LEDGER_FAILED || result == LEDGER_NOT_FOUND);
+    return result == LEDGER_FAILED;
+}
+
+/* The first is found by the survey, since it has lost its directory. */
+Test(ledger_expirer, ledgers_of_older_servers_get_their_entries) {
+    rig_put(SLICE_LITERAL("@ledger:before/"), SLICE_LITERAL("paused"));
+    rig_put(SLICE_LITERAL("@ledger:before/t:rest"), SLICE_EMPTY);
+    rig_put(SLICE_LITERAL("@ledger:mistyped/"), SLICE_LITERAL("paused"));
+    rig_await();
+    rig_wait_ms(3000, true);
+    MUST("open ada EUR ledger=after version=9");
+    rig_wait_ms(2000, true);
+    MUST("open ada EUR ledger=unseen version=9");
+    cr_expect(is_remembered("before"));
+    cr_expect(is_remembered("after"));
+    cr_expect_not(is_remembered("mistyped"));
+    cr_expect_not(is_remembered("unseen"));
 }

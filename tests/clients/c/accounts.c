@@ -183,6 +183,15 @@ Test(accounts, an_import_keeps_its_dates) {
     cr_assert(account_at("older", 0)->balances->exact);
 }
 
+Test(accounts, an_importing_payee_hides_no_other_outcome) {
+    const struct flotilla_new_transfer batch[] = {{"waits", PAY("ada", "new", "1")},
+                                                  {"passes", PAY("ada", "bob", "1")}};
+    const struct flotilla_transfer_outcome *outcomes = NULL;
+    OK(flotilla_ledger_open(&shop, "new", "EUR", ACCOUNT(.importing = true)));
+    OK(flotilla_ledger_batch(&shop, batch, 2, &outcomes));
+    cr_assert(outcomes[0].code == FLOTILLA_UNKNOWN && outcomes[1].code == FLOTILLA_OK);
+}
+
 Test(accounts, damage_and_an_interruption_have_codes_of_their_own) {
     char key[128];
     cr_assert_gt(snprintf(key, sizeof(key), "@ledger:%s/a:bob/", shop.name), 0);

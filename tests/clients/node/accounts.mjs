@@ -190,6 +190,13 @@ withBooks("an import is written wholly or not at all", async ({ books }) => {
   }
 });
 
+withBooks("an importing payee hides no other outcome", async ({ books }) => {
+  await books.open("new", "EUR", { importing: true });
+  const outcomes = await books.batch(
+    ["new", "bob"].map((payee) => ({ id: payee, legs: move("ada", payee, 1) })));
+  assert.deepEqual(outcomes.map(({ error }) => error?.name), ["Unknown", undefined]);
+});
+
 withBooks("bad arguments move nothing", async ({ books, amounts }) => {
   const legs = move("ada", "bob", 1);
   for (const call of [

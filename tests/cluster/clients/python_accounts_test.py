@@ -186,6 +186,12 @@ class Served(Case):
             ("invalid", None, None), ("done", None, None)])
         self.assertEqual((self.amounts("ada"), self.shop.batch([])), ((4993, 1, 4992), []))
 
+    def test_an_importing_payee_hides_no_other_outcome(self) -> None:
+        self.shop.open("new", "EUR", importing=True)
+        outcomes = self.shop.batch(NewTransfer(payee, {"ada": -1, payee: 1})
+                                   for payee in ("new", "seller"))
+        self.assertEqual([each.result for each in outcomes], ["unknown", "done"])
+
     def test_lists_follow_their_cursors(self) -> None:
         ids = {f"card-{number}" for number in range(101)}
         self.shop.batch(NewTransfer(each, CENT, "pending") for each in ids)

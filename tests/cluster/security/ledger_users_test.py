@@ -90,6 +90,16 @@ class Users(unittest.TestCase):
         with self.assertRaises(flotilla.Invalid):
             self.till.transfer("forged", {"bank": -1, "ada": 1}, also=[add(counter, 1)])
 
+    def test_a_catalog_entry_has_the_permissions_of_its_marker(self):
+        def entry(name):
+            return b"\xff" * 4096 + b"L" + bytes(letter | 0x80 for letter in name)
+        self.assertEqual(self.db["support"].get(entry(b"shop")).value, b"\1")
+        self.assertRaises(flotilla.Denied, self.db["support"].get, entry(b"cards"))
+        for user in GRANTS:
+            with self.subTest(user), self.assertRaises(flotilla.Denied):
+                self.db[user].put(entry(b"shop"), b"\1")
+        self.assertRaises(flotilla.Invalid, self.db["root"].delete, entry(b"shop"))
+
     def test_what_could_make_money_needs_the_higher_permission(self):
         for call in (lambda ledger: ledger.open("overdraft", "EUR", floor=-1),
                      lambda ledger: ledger.open("world", "EUR", floor=None),

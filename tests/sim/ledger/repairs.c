@@ -260,12 +260,11 @@ static bool note_marker(void *ctx, const struct mvcc_change *change) {
     if (!slice_equal(change->key, MARKER)) return true;
     const enum ledger_marker_kind kind = ledger_marker_decode(change->version.value).kind;
     MEMORY_RESERVE(repairs->markers, repairs->marker_cap, repairs->marker_count + 1);
-    repairs->markers[repairs->marker_count++] =
-        (struct marker_version){change->version.commit_ts, change->version.kind != MVCC_DELETE &&
-                                                               kind != LEDGER_MARKER_PAUSING &&
-                                                               kind != LEDGER_MARKER_PREPARING &&
-                                                               kind != LEDGER_MARKER_DISCARD,
-                                kind == LEDGER_MARKER_PAUSED};
+    repairs->markers[repairs->marker_count++] = (struct marker_version){
+        change->version.commit_ts,
+        change->version.kind != MVCC_DELETE && kind != LEDGER_MARKER_PAUSING &&
+            kind != LEDGER_MARKER_PREPARING && kind != LEDGER_MARKER_DISCARD,
+        kind == LEDGER_MARKER_PAUSED};
     return true;
 }
 
