@@ -109,6 +109,14 @@ class Tears(unittest.TestCase):
         self.lose("ada", "others")
         self.expect_torn(["shop"])
 
+    def test_a_whole_ledger_is_named_by_the_catalog(self) -> None:
+        self.lose("tiny")
+        plan, _ = self.recover("--dry-run")
+        self.assertEqual([(each["name"], each["paused"]) for each in plan["ledgers"]],
+                         [("tiny", False)])
+        self.expect_torn(["tiny"])
+        self.db.ledger("shop").transfer("new", PAY)
+
     def test_without_the_catalog_it_says_what_it_cannot_know(self) -> None:
         self.lose("tiny", "catalog")
         _, text = self.expect_torn([], is_complete=False)
