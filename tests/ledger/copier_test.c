@@ -188,9 +188,10 @@ Test(ledger_copier, a_paused_ledger_decides_nothing_and_can_be_read) {
 /* The router must not learn the stamp from it. */
 Test(ledger_copier, a_freeze_passes_a_pause_and_lets_nothing_else_pass) {
     book_the_past();
+    make("open cy EUR");
     succeed(TASK(PAUSE));
     rig_forget();
-    expect(make("freeze ada;freeze bank;transfer t bank:-1 ada:1 forced"), "done;done;unknown;");
+    expect(make("freeze ada;freeze cy;transfer t ada:-1 cy:1 forced"), "done;done;unknown;");
     succeed(TASK(RESUME));
     expect(make("transfer t ada:-1 bob:1"), "declined frozen ada;");
 }
