@@ -40,7 +40,7 @@ enum ledger_op {
     LEDGER_GET_TRANSFER,   /* id */
     LEDGER_LIST_PENDING,   /* id of the account, until, limit, cursor */
     LEDGER_STATEMENT,      /* id, after, until, newest_first, with_*, limit, cursor */
-    LEDGER_IMPORT,         /* transfers, dry_run, change_id */
+    LEDGER_IMPORT,         /* transfers, dry_run, change_id, draft, begins, completed */
     LEDGER_ARCHIVE,        /* id of the account, until, copied_at */
     LEDGER_LIST_CHANGES,   /* id of the account, limit, cursor */
     LEDGER_REDACT,         /* id of the account, change_id, limit, cursor */
@@ -89,6 +89,10 @@ struct ledger_request {
     struct slice change_id;  /* empty: it has none */
     bool may_drop_change_id; /* for a client, if the cluster takes none */
     bool is_probe;           /* for a client: it can change nothing, so it gets no change id */
+    uint64_t draft;          /* these four are about rows/imports.h */
+    struct slice begins;
+    uint32_t completed_count;
+    const uint64_t *completed;
 };
 
 struct ledger_balances {
@@ -172,6 +176,7 @@ struct ledger_reply {
     uint32_t redacted; /* transfers, by this step of a redaction */
     /* It is the decision under the change id. So an INVALID speaks for all attempts. */
     bool is_decision;
+    struct slice imports; /* of a dry run without transfers (rows/imports.h) */
 };
 typedef void ledger_done_fn(void *ctx, const struct ledger_reply *reply);
 

@@ -14,6 +14,7 @@
 #include "ledger/calls/decision.h"
 #include "ledger/calls/redact.h"
 #include "ledger/calls/undecided.h"
+#include "ledger/calls/unfinished.h"
 #include "ledger/calls/validate.h"
 #include "ledger/rows/catalog.h"
 
@@ -336,10 +337,29 @@ static void write_change(struct ledger_call *call, const struct ledger_terms *be
     send_write(call, on_updated);
 }
 
+/* A freeze reads no amounts, so it does not wait for the account's payments twice. The catalog
+ * entry and the decision follow these rows. */
+static uint32_t own_rows(const struct ledger_call *call) {
+    const struct ledger_change *change = &call->request->change;
+    return change->sets_ceiling || change->terms.state == LEDGER_CLOSED ? ROWS : DATA + 1;
+}
+
+static bool reads_entry(const struct ledger_call *call) {
+    return call->request->change.seals && ledger_catalog_is_on(call->env.cluster_version);
+}
+
+/* False: the call is answered. */
+static bool passes_imports(struct ledger_call *call, const struct ledger_terms *before,
+                           const struct range_row *rows) {
+    return !reads_entry(call) || before->state != LEDGER_IMPORTING ||
+           ledger_call_may_seal(call, &rows[own_rows(call)]);
+}
+
 static void judge_change(struct ledger_call *call, const struct ledger_terms *before,
                          const struct range_row *rows) {
     struct run *run = call->state;
     struct buf error = {0};
+    if (!passes_imports(call, before, rows)) return;
     run->terms = changed_terms(*before, &call->request->change);
     if (before->state == LEDGER_CLOSED && !ledger_terms_equal(before, &run->terms))
         decline(call, LEDGER_CAUSE_CLOSED);
@@ -405,14 +425,12 @@ static void on_account(struct ledger_call *call, const struct router_reply *repl
         refuse_unknown_account(call);
 }
 
-/* A freeze reads no amounts, so it does not wait for the account's payments twice. */
 static void read_account(struct ledger_call *call) {
     const struct run *run = call->state;
-    const struct ledger_change *change = &call->request->change;
-    const bool needs_amounts = change->sets_ceiling || change->terms.state == LEDGER_CLOSED;
-    uint32_t count = needs_amounts ? ROWS : DATA + 1;
-    struct slice keys[ROWS + 1];
+    uint32_t count = own_rows(call);
+    struct slice keys[ROWS + 2];
     memcpy(keys, run->keys, sizeof(run->keys));
+    if (reads_entry(call)) keys[count++] = ledger_catalog_key(&call->arena, call->request->ledger);
     if (ledger_call_has_id(call)) keys[count++] = ledger_decision_key(call);
     ledger_call_get(call, LEDGER_NEW_SNAPSHOT, keys, count, on_account);
 }

@@ -7,6 +7,8 @@
  * 3. If a transfer is refused, none is written. Later entries would otherwise shut it out for good.
  * 4. Under a change id, the first refused transfer stays refused, and so no late attempt writes.
  * 5. A change id books only once, even if its transfers have been discarded since.
+ * 6. A batch that names its draft books only in that. Any other waits for unfinished imports of its
+ *    accounts (unfinished.h).
  */
 #include <stdlib.h>
 
@@ -16,6 +18,7 @@
 #include "ledger/calls/decision.h"
 #include "ledger/calls/past.h"
 #include "ledger/calls/repeat.h"
+#include "ledger/calls/unfinished.h"
 #include "ledger/calls/validate.h"
 
 enum { TERMS, AVAILABLE, ACCOUNT_ROWS };
@@ -41,8 +44,9 @@ struct run {
     struct ledger_reply *outcomes;
     struct account *accounts;
     uint32_t account_count;
-    struct slice *keys; /* those of the accounts, of the records, and of the decision */
+    struct slice *keys; /* those of the accounts, the records, the entry and the decision */
     uint32_t key_count;
+    uint32_t entry_row; /* of the catalog entry, among the keys; 0: it is not read */
     struct txn_command command;
     struct ledger_decision decision; /* under the change id; result 0: there is none */
 };
@@ -205,16 +209,35 @@ static void withhold_new(struct ledger_call *call, const struct range_row *rows)
             run->outcomes[i] = withheld;
 }
 
+/* Invariant 6. False: the call is answered. */
+static bool passes_unfinished(struct ledger_call *call, const struct ledger_imports *imports) {
+    const struct run *run = call->state;
+    if (call->request->draft > 0 || call->request->dry_run) return true;
+    for (uint32_t i = 0; i < run->account_count; i++) {
+        const struct slice id = run->accounts[i].past.id;
+        const struct ledger_import_trace *trace = ledger_imports_naming(imports, id);
+        if (!trace || !run->accounts[i].is_named) continue;
+        ledger_call_await_import(call, trace, id);
+        return false;
+    }
+    return true;
+}
+
 static void judge_all(struct ledger_call *call, const struct range_row *rows) {
     struct run *run = call->state;
+    struct ledger_imports imports;
     bool is_refused = false;
     run->command.guard_count = run->command.op_count = 0;
-    if (!take_accounts(call, rows)) return;
+    if (!ledger_call_take_imports(call, run->entry_row > 0 ? &rows[run->entry_row] : NULL,
+                                  &imports) ||
+        !take_accounts(call, rows))
+        return;
     for (uint32_t i = 0; i < call->request->transfer_count; i++) {
         if (!judge_item(call, i, rows)) return;
         is_refused |= run->outcomes[i].result != LEDGER_DONE;
     }
     is_refused |= replay_refusal(call);
+    if (!is_refused && !passes_unfinished(call, &imports)) return;
     for (uint32_t i = 0; i < run->account_count; i++)
         if (run->accounts[i].is_named) store_account(call, &run->accounts[i]);
     if (is_refused && !call->request->dry_run) withhold_new(call, rows);
@@ -305,6 +328,10 @@ static void list_keys(struct ledger_call *call) {
         run->keys[run->key_count++] = ledger_transfer_key(
             call, LEDGER_ROW_RECORD, ledger_hash(&call->arena, item->asked->id));
     }
+    if (run->key_count > 0 && ledger_catalog_is_on(call->env.cluster_version)) {
+        run->entry_row = run->key_count++;
+        run->keys[run->entry_row] = ledger_catalog_key(&call->arena, call->request->ledger);
+    }
     if (is_undecided(call)) run->keys[run->key_count++] = ledger_decision_key(call);
     bytesmap_done(&accounts);
     bytesmap_done(&transfers);
@@ -312,6 +339,11 @@ static void list_keys(struct ledger_call *call) {
 }
 
 void ledger_import_begin(struct ledger_call *call) {
+    const struct ledger_request *request = call->request;
+    if (request->transfer_count == 0 && (request->dry_run || request->draft > 0)) {
+        ledger_traces_begin(call);
+        return;
+    }
     struct run *run = LEDGER_CALL_STATE(call, struct run);
     struct arena *arena = &call->arena;
     const size_t count = call->request->transfer_count + 1;
@@ -321,7 +353,7 @@ void ledger_import_begin(struct ledger_call *call) {
     run->items = ARENA_NEW_ARRAY(arena, struct item, count);
     run->outcomes = ARENA_NEW_ARRAY(arena, struct ledger_reply, count);
     run->accounts = ARENA_NEW_ARRAY(arena, struct account, legs);
-    run->keys = ARENA_NEW_ARRAY(arena, struct slice, count + ACCOUNT_ROWS * legs);
+    run->keys = ARENA_NEW_ARRAY(arena, struct slice, count + 1 + ACCOUNT_ROWS * legs);
     run->command.guards = ARENA_NEW_ARRAY(arena, struct txn_guard, legs);
     run->command.ops = ARENA_NEW_ARRAY(arena, struct txn_op, count + 4 * legs);
     list_keys(call);

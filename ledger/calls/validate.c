@@ -310,6 +310,9 @@ bool ledger_validate_request(const struct ledger_request *request, struct buf *e
         ASSERT_CMP(request->transfer_count, ==, 1);
         return ledger_validate_transfer(request->transfers, false, error);
     case LEDGER_IMPORT:
+        if ((request->begins.len > 0 || request->completed_count > 0) &&
+            (request->draft == 0 || request->transfer_count > 0 || request->dry_run))
+            return REJECT(error, "`begins` and `completed` need a draft, and a call of their own");
         return validate_import_size(request, error);
     case LEDGER_VOID_TRANSFER:
     case LEDGER_EXPIRE_TRANSFER:

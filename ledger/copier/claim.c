@@ -109,6 +109,13 @@ bool ledger_claim_confirm_open(struct ledger_claim *claim) {
 
 /* ---- other rows ---- */
 
+bool ledger_claim_write_entry(struct ledger_claim *claim, struct txn_guard guard,
+                              struct txn_op put) {
+    struct txn_guard guards[] = {own_marker(claim), guard};
+    return commit(claim, (struct txn_command){
+                             .guard_count = 2, .guards = guards, .op_count = 1, .ops = &put});
+}
+
 void ledger_claim_add(struct ledger_claim *claim, struct txn_op op) {
     struct txn_command *batch = &claim->batch;
     const uint32_t rows_max = claim->link->config.batch_rows;

@@ -33,6 +33,10 @@ uint64_t ledger_claim_renewal_us(const struct ledger_claim *claim);
 /* Proves that the ledger has no marker. A look does not, since a standby's rows may be old. */
 bool ledger_claim_confirm_open(struct ledger_claim *claim);
 
+/* Changes the ledger's catalog entry (catalog.h). */
+bool ledger_claim_write_entry(struct ledger_claim *claim, struct txn_guard guard,
+                              struct txn_op put);
+
 /* Adds a copy of a PUT or a DELETE to the next write, which must have room. */
 void ledger_claim_add(struct ledger_claim *claim, struct txn_op op);
 bool ledger_claim_make_room(struct ledger_claim *claim);

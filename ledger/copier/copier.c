@@ -32,6 +32,7 @@ void ledger_copier_free(struct ledger_copier *copier) {
     ledger_proof_clear(&copier->proof);
     ledger_survey_done(&copier->survey);
     ledger_drafts_done(&copier->drafts);
+    arena_done(&copier->imports.arena);
     buf_done(&copier->merge.counter);
     buf_done(&copier->refusal);
     arena_done(&copier->arena);

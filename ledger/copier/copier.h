@@ -81,7 +81,9 @@ enum ledger_stage {
 /* What a discard deletes, once it is judged. */
 struct ledger_draft_report {
     uint64_t accounts, transfers;
-    uint64_t pinned; /* accounts that stay, since transfers connect them to a sealed one */
+    uint64_t pinned;   /* accounts that stay, since transfers connect them to a sealed one */
+    uint64_t given_up; /* those of them that the operator has named, and an unfinished import too */
+    uint64_t unfinished; /* imports that end, since none of their accounts awaits them any more */
     struct slice ids[LEDGER_DRAFT_IDS_MAX]; /* of the first accounts */
 };
 

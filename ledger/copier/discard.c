@@ -9,7 +9,8 @@
  * 4. Declines and decisions stay, so that no late attempt takes effect in the next draft. Each
  *    account leaves a trace (undecided.h), so that its live transfers go on waiting.
  * 5. A half loaded ledger is one draft, whose terms have the stamp 0. The load may write more of it
- *    until it loses the marker, so the accounts are found again after that. */
+ *    until it loses the marker, so the accounts are found again after that.
+ * 6. The next draft begins before the ledger opens (next_draft.c). */
 #include "ledger/calls/undecided.h"
 #include "ledger/copier/steps.h"
 
@@ -26,23 +27,29 @@ static enum ledger_step look_to_discard(struct ledger_copier *copier, struct led
     return LEDGER_STEP_NEXT;
 }
 
+static enum ledger_step find_imports(struct ledger_copier *copier, struct ledger_job *job) {
+    return ledger_job_read_imports(copier, job) ? LEDGER_STEP_NEXT : LEDGER_STEP_WAIT;
+}
+
 static enum ledger_step judge_drafts(struct ledger_copier *copier, struct ledger_job *job) {
     struct ledger_copier_report *report = &copier->link->report;
-    ledger_drafts_choose(&copier->drafts, &copier->refusal);
-    if (job->claim.found.kind == LEDGER_MARKER_PREPARING &&
-        (copier->refusal.len > 0 || report->draft.accounts == 0)) {
+    ledger_drafts_choose(&copier->drafts, &copier->imports.imports, &copier->refusal);
+    const bool is_idle =
+        report->draft.accounts + report->draft.given_up + report->draft.unfinished == 0;
+    if (job->claim.found.kind == LEDGER_MARKER_PREPARING && (copier->refusal.len > 0 || is_idle)) {
         if (copier->refusal.len > 0) buf_printf(&copier->refusal, ". Also, ");
         return ledger_step_refuse_marker(copier, job);
     }
     if (copier->refusal.len > 0) return ledger_step_give_up(copier, job);
     if (job->claim.version > 0) return LEDGER_STEP_ERASE_DRAFTS; /* invariant 5 */
     if (job->is_committed) return LEDGER_STEP_NEXT;
-    if (report->draft.accounts == 0) {
+    if (is_idle) {
         if (job->claim.found.kind == LEDGER_MARKER_NONE) return LEDGER_STEP_CONFIRM;
         report->unchanged++;
         return LEDGER_STEP_OVER;
     }
-    (void)ledger_proof_end(&copier->proof); /* the verdict is enough */
+    if (report->draft.accounts == 0) return LEDGER_STEP_NEXT; /* it deletes no row */
+    (void)ledger_proof_end(&copier->proof);                   /* the verdict is enough */
     if (!copier->proof.is_unsound) return LEDGER_STEP_NEXT;
     return ledger_step_refuse(copier, job,
                               "the ledger %.*s is damaged (%s), so its drafts cannot be told from "
@@ -205,6 +212,7 @@ static enum ledger_step erase_terms(struct ledger_copier *copier, struct ledger_
 
 const struct ledger_plan_row ledger_plan_discard[] = {
     {LEDGER_STEP_LOOK, look_to_discard},
+    {LEDGER_STEP_FIND_IMPORTS, find_imports},
     {LEDGER_STEP_FIND_DRAFTS, find_drafts, LEDGER_TO(CONFIRM) | LEDGER_TO(OVER)},
     {LEDGER_STEP_LOOK_AGAIN, ledger_step_look_again},
     {LEDGER_STEP_CLAIM, claim_to_discard, LEDGER_TO(STAMP_DRAFTS) | LEDGER_TO(ERASE_DRAFTS)},
@@ -213,6 +221,7 @@ const struct ledger_plan_row ledger_plan_discard[] = {
     {LEDGER_STEP_COMMIT, commit_discard},
     {LEDGER_STEP_ERASE_DRAFTS, erase_drafts},
     {LEDGER_STEP_ERASE_TERMS, erase_terms},
+    {LEDGER_STEP_NEXT_DRAFT, ledger_step_next_draft},
     {LEDGER_STEP_OPEN, ledger_step_open, LEDGER_TO(OVER)},
     /* It has no drafts. */
     {LEDGER_STEP_CONFIRM, ledger_step_confirm, LEDGER_TO(OVER)},

@@ -1,6 +1,7 @@
 #include "ledger/copier/drafts.h"
 
 #include "base/containers/list.h"
+#include "base/memory.h"
 
 static struct ledger_draft_account *find(const struct ledger_drafts *drafts, struct slice id) {
     struct bytesmap_node *node = bytesmap_get(&drafts->accounts, id);
@@ -113,23 +114,55 @@ static void pin_sets(struct ledger_drafts *drafts, struct buf *out) {
     }
 }
 
-static void choose_sets(struct ledger_drafts *drafts, struct buf *refusal) {
-    const struct ledger_link *link = drafts->claim->link;
+static bool is_given_up(struct ledger_draft_account *account) {
+    return root_of(account)->is_named && root_of(account)->is_pinned;
+}
+
+static void choose_sets(struct ledger_drafts *drafts, const struct ledger_imports *imports,
+                        struct buf *refusal) {
+    struct ledger_link *link = drafts->claim->link;
     struct buf pinned = {0};
     bool has_chosen = false;
     pin_sets(drafts, &pinned);
     for (struct ledger_draft_account *each = drafts->first; each; each = each->next) {
         each->is_chosen = is_wanted(drafts, each) && !root_of(each)->is_pinned;
         has_chosen |= each->is_chosen;
+        link->report.draft.given_up +=
+            is_given_up(each) && ledger_imports_naming(imports, each->node.key);
     }
-    if (!has_chosen || link->config.account_count > 0)
+    if (link->report.draft.given_up == 0 && (!has_chosen || link->config.account_count > 0))
         buf_append(refusal, slice_from_buf(&pinned));
     else if (pinned.len > 0)
         ledger_link_note(link, "%s", buf_text(&pinned));
     buf_done(&pinned);
 }
 
-void ledger_drafts_choose(struct ledger_drafts *drafts, struct buf *refusal) {
+void ledger_drafts_narrow(const struct ledger_drafts *drafts, struct arena *arena,
+                          struct ledger_imports *imports) {
+    struct slice *ids = NULL;
+    size_t cap = 0;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < imports->count; i++) {
+        struct ledger_import_trace trace = imports->traces[i];
+        size_t count = 0;
+        for (struct ledger_draft_account *each = drafts->first; each; each = each->next) {
+            if (each->is_chosen || is_given_up(each) ||
+                !ledger_import_trace_names(&trace, each->node.key))
+                continue;
+            MEMORY_RESERVE(ids, cap, count + 1);
+            ids[count++] = each->node.key;
+        }
+        if (count == 0) continue;
+        trace.accounts = ledger_import_trace_accounts(arena, ids, count);
+        imports->traces[kept++] = trace;
+    }
+    imports->count = kept;
+    memory_free(ids);
+}
+
+void ledger_drafts_choose(struct ledger_drafts *drafts, const struct ledger_imports *imports,
+                          struct buf *refusal) {
+    struct ledger_imports left = *imports;
     struct ledger_draft_report *report = &drafts->claim->link->report.draft;
     if (drafts->named_sealed.len > 0)
         buf_printf(refusal,
@@ -137,7 +170,9 @@ void ledger_drafts_choose(struct ledger_drafts *drafts, struct buf *refusal) {
                    "that are wrong",
                    LEDGER_SLICE(drafts->named_sealed));
     take_names(drafts, refusal);
-    if (refusal->len == 0 && !is_continued(drafts)) choose_sets(drafts, refusal);
+    if (refusal->len == 0 && !is_continued(drafts)) choose_sets(drafts, imports, refusal);
+    ledger_drafts_narrow(drafts, &drafts->scratch, &left);
+    report->unfinished = imports->count - left.count;
     for (struct ledger_draft_account *each = drafts->first; each; each = each->next) {
         report->pinned += is_wanted(drafts, each) && root_of(each)->is_pinned;
         if (!each->is_chosen) continue;

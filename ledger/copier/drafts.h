@@ -6,6 +6,7 @@
 
 #include "base/containers/hashmap.h"
 #include "ledger/copier/claim.h"
+#include "ledger/rows/imports.h"
 
 struct ledger_draft_account {
     struct bytesmap_node node;           /* its key is the id */
@@ -31,7 +32,12 @@ struct ledger_drafts {
 /* All rows in key order. Under the marker of a discard, its stamp makes the choice. */
 void ledger_drafts_take(struct ledger_drafts *drafts, const struct range_row *row);
 /* After the last row. It fills in the report's `draft`, or appends a sentence. */
-void ledger_drafts_choose(struct ledger_drafts *drafts, struct buf *refusal);
+void ledger_drafts_choose(struct ledger_drafts *drafts, const struct ledger_imports *imports,
+                          struct buf *refusal);
+/* Leaves in each trace only the importing accounts that stay, and removes a trace without any. The
+ * operator gives up an import into accounts that cannot be deleted by naming one of them. */
+void ledger_drafts_narrow(const struct ledger_drafts *drafts, struct arena *arena,
+                          struct ledger_imports *imports);
 /* NULL: the account stays. */
 const struct ledger_draft_account *ledger_drafts_chosen(const struct ledger_drafts *drafts,
                                                         struct slice id);

@@ -154,6 +154,7 @@ const struct ledger_plan_row ledger_plan_drop[] = {
     {LEDGER_STEP_FENCE, ledger_step_fence},
     {LEDGER_STEP_COMMIT, commit_drop},
     {LEDGER_STEP_ERASE, erase},
+    {LEDGER_STEP_NEXT_DRAFT, ledger_step_next_draft},
     {LEDGER_STEP_OPEN, end_drop, LEDGER_TO(OVER)},
     /* It has no rows. */
     {LEDGER_STEP_CONFIRM, ledger_step_confirm, LEDGER_TO(OVER)},

@@ -12,14 +12,15 @@
 
 enum ledger_step {
     /* ---- judging ---- */
-    LEDGER_STEP_LOOK,        /* reads the marker */
-    LEDGER_STEP_PROBE,       /* finds out whether the ledger has any rows */
-    LEDGER_STEP_INSPECT,     /* checks the source, unless the ledger has books */
-    LEDGER_STEP_SURVEY,      /* finds what is later than the source */
-    LEDGER_STEP_ORIGINALS,   /* reads the transfers on which later ones rest */
-    LEDGER_STEP_REHEARSE,    /* checks the rows that WRITE would leave */
-    LEDGER_STEP_FIND_DRAFTS, /* chooses the importing accounts */
-    LEDGER_STEP_CONFIRM,     /* proves that there is nothing to do */
+    LEDGER_STEP_LOOK,         /* reads the marker */
+    LEDGER_STEP_PROBE,        /* finds out whether the ledger has any rows */
+    LEDGER_STEP_INSPECT,      /* checks the source, unless the ledger has books */
+    LEDGER_STEP_SURVEY,       /* finds what is later than the source */
+    LEDGER_STEP_ORIGINALS,    /* reads the transfers on which later ones rest */
+    LEDGER_STEP_REHEARSE,     /* checks the rows that WRITE would leave */
+    LEDGER_STEP_FIND_IMPORTS, /* reads the traces of unfinished ones */
+    LEDGER_STEP_FIND_DRAFTS,  /* chooses the importing accounts */
+    LEDGER_STEP_CONFIRM,      /* proves that there is nothing to do */
     /* ---- pausing ---- */
     LEDGER_STEP_LOOK_AGAIN, /* the marker must be the one that was judged */
     LEDGER_STEP_CLAIM,      /* writes the run's first marker */
@@ -31,6 +32,7 @@ enum ledger_step {
     LEDGER_STEP_ERASE,
     LEDGER_STEP_ERASE_DRAFTS,
     LEDGER_STEP_ERASE_TERMS,
+    LEDGER_STEP_NEXT_DRAFT, /* shuts out the imports that have begun */
     LEDGER_STEP_WRITE,
     /* ---- opening ---- */
     LEDGER_STEP_CHECK,
@@ -69,6 +71,16 @@ struct ledger_job {
     bool is_committed;       /* its marker says that the books are not whole */
 };
 
+/* The current ledger's catalog entry, as next_draft.c has read it last. */
+struct ledger_copier_imports {
+    struct arena arena;
+    struct ledger_catalog_entry entry;
+    struct ledger_imports imports;
+    bool is_changed; /* and the two below write that */
+    struct txn_guard guard;
+    struct txn_op put;
+};
+
 struct ledger_copier {
     struct ledger_link *link;
     struct arena arena; /* of the jobs' names */
@@ -89,6 +101,7 @@ struct ledger_copier {
     struct ledger_proof proof;
     struct ledger_survey survey; /* from SURVEY to WRITE */
     struct ledger_drafts drafts; /* from FIND_DRAFTS on */
+    struct ledger_copier_imports imports;
     const struct ledger_draft_account *next_draft;
 };
 
@@ -128,6 +141,11 @@ enum ledger_step ledger_step_check(struct ledger_copier *copier, struct ledger_j
 
 ledger_copier_step_fn ledger_step_confirm, ledger_step_look_again, ledger_step_fence,
     ledger_step_open;
+
+/* ---- next_draft.c: what discards and drops share ---- */
+
+bool ledger_job_read_imports(struct ledger_copier *copier, struct ledger_job *job); /* polled */
+ledger_copier_step_fn ledger_step_next_draft;
 
 /* ---- source.c: what copies and repairs share ---- */
 

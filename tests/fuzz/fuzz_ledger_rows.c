@@ -4,9 +4,22 @@
 #include "ledger/calls/authorization.h"
 #include "ledger/calls/cursor.h"
 #include "ledger/rows/catalog.h"
+#include "ledger/rows/imports.h"
 #include "ledger/rows/marker.h"
 #include "ledger/rows/rows.h"
 #include "txn/reserved.h"
+
+static void try_imports(struct arena *arena, struct slice bytes) {
+    struct ledger_imports imports;
+    struct buf text = {0};
+    if (bytes.len == 0 || !ledger_imports_decode(bytes, &imports)) return;
+    ASSERT(slice_equal(ledger_imports_encode(arena, &imports), bytes));
+    for (uint32_t i = 0; i < imports.count; i++) {
+        ASSERT(ledger_imports_obstacle(&imports, &imports.traces[i]));
+        ledger_import_trace_explain(&text, &imports.traces[i], SLICE_LITERAL("shop"), SLICE_EMPTY);
+    }
+    buf_done(&text);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -83,6 +96,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     ASSERT(again.kind == marker.kind && again.source == marker.source &&
            again.moment == marker.moment);
     try_catalog(&arena, bytes);
+    try_imports(&arena, bytes);
     try_record(&arena, bytes);
     try_progress(&arena, bytes);
     try_cursor(&arena, bytes);

@@ -86,11 +86,10 @@ static bool ask_to_look_up(const struct round *round, const struct import_accoun
 
 static bool take_look_up(struct import_job *job, struct import_account *account,
                          const struct ledger_reply *reply) {
-    if (reply->result == LEDGER_DONE) {
-        job->session->has_connected = true;
-        note_existing(account, reply->accounts);
-    }
-    return reply->result == LEDGER_DONE || reply->result == LEDGER_NOT_FOUND;
+    if (reply->result != LEDGER_DONE && reply->result != LEDGER_NOT_FOUND) return false;
+    job->session->has_connected = true;
+    if (reply->result == LEDGER_DONE) note_existing(account, reply->accounts);
+    return true;
 }
 
 /* Lists the ledger's accounts for as long as that can be cheaper. True: it has seen them all. */

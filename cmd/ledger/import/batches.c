@@ -160,7 +160,8 @@ static void submit(struct batch *batch, ledger_done_fn *done) {
     const struct ledger_request request = {.op = LEDGER_IMPORT,
                                            .transfer_count = batch->count,
                                            .transfers = sender->contents,
-                                           .dry_run = sender->is_trial};
+                                           .dry_run = sender->is_trial,
+                                           .draft = sender->is_trial ? 0 : sender->job->draft};
     import_job_submit(sender->job, request, done, batch);
 }
 

@@ -318,6 +318,8 @@ static int write_all(const struct options *options, struct import_job *job) {
                          "stopped after at least %" PRIu64 " of %" PRIu64
                          " transfers; run the same command again to go on. Nothing is booked twice",
                          job->written, job->new_count);
+    if (exit_code == CMD_USAGE)
+        return CMD_FAILED; /* the trial has passed, so the draft has ended */
     return exit_code == CMD_UNAVAILABLE && job->opened + job->written + job->sealed > 0
                ? CMD_UNKNOWN
                : exit_code;

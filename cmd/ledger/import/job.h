@@ -4,7 +4,8 @@
  *    An account takes no entry before its newest, so a refused row could not be added later.
  * 2. What is written comes from the sorted copy that was judged, never from the file again.
  * 3. An account's transfers are written in their order, and never by two calls at once. So wherever
- *    a run ends, each account has the oldest of them, and another run adds the rest. A load
+ *    a run ends, each account has the oldest of them, and another run adds the rest. Its trace
+ *    (trace.c) keeps seals and other imports out until then. A load
  *    (load.c) keeps the ledger paused instead, until it has all rows.
  * 4. An id that is made up depends only on what the row says, and on how many equal rows are older.
  *    Later releases must make the same ids.
@@ -94,10 +95,12 @@ struct import_job {
     struct import_sorter *transfers; /* oldest first */
     uint8_t *is_there;               /* a bit for each of those: the ledger has it already */
 
-    struct import_load *load; /* NULL: the transfers go by calls */
-    uint64_t stopped_load;    /* the version of the marker that a load has left; 0: there is none */
-    uint64_t as_of;           /* the cluster's time at the last look at the marker */
-    bool is_overtaken;        /* another command may have opened accounts since their look-up */
+    struct import_load *load;   /* NULL: the transfers go by calls */
+    struct import_trace *trace; /* of a run that goes by calls, from its trial on */
+    uint64_t draft;             /* that its calls name; 0: none */
+    uint64_t stopped_load; /* the version of the marker that a load has left; 0: there is none */
+    uint64_t as_of;        /* the cluster's time at the last look at the marker */
+    bool is_overtaken;     /* another command may have opened accounts since their look-up */
 
     uint64_t refused, empty_rows, transfer_count, new_count, written, opened, sealed;
     uint64_t refused_as_live;  /* those of `refused` whose account is not importing */
@@ -173,6 +176,13 @@ int import_try_transfers(struct import_job *job);
 int import_count_as_new(struct import_job *job); /* in place of the trial */
 int import_open_accounts(struct import_job *job);
 int import_write_transfers(struct import_job *job);
+
+/* ---- trace.c, for load.c ---- */
+
+/* The trial. It waits for unfinished imports of the same accounts, and fails if one stays. */
+int import_try_in_turn(struct import_job *job);
+int import_begin_trace(struct import_job *job); /* once the accounts are open */
+int import_end_trace(struct import_job *job);   /* once the ledger has all transfers */
 
 /* ---- join.c and restated.c ---- */
 

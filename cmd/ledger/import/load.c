@@ -110,7 +110,7 @@ static int judge_by_calls(struct import_job *job) {
     if (job->stopped_load > 0) return refuse_half_loaded(job);
     if (job->is_overtaken) exit_code = import_look_up_accounts_again(job);
     job->is_overtaken = false;
-    return exit_code == CMD_OK ? import_try_transfers(job) : exit_code;
+    return exit_code == CMD_OK ? import_try_in_turn(job) : exit_code;
 }
 
 static bool note_rows(void *ctx, const struct router_reply *page) {
@@ -192,7 +192,7 @@ static int run_load(struct import_job *job) {
     const struct ledger_copier_report *report = ledger_copier_report(job->load->copying.copier);
     const int exit_code = kv_copying_run(&job->load->copying, LEDGER_STAGE_OPEN);
     if (report->error && report->rows_written == 0 && job->stopped_load == 0) {
-        job->is_overtaken |= !report->is_denied;
+        job->is_overtaken = true; /* so the calls get their trial */
         import_forget_load(job);
         return CMD_OK;
     }
@@ -218,5 +218,7 @@ int import_book_transfers(struct import_job *job) {
     if (exit_code != CMD_OK || job->load) return exit_code;
     if (job->is_overtaken) exit_code = judge_again(job);
     if (exit_code == CMD_OK) exit_code = import_open_accounts(job);
-    return exit_code == CMD_OK ? import_write_transfers(job) : exit_code;
+    if (exit_code == CMD_OK) exit_code = import_begin_trace(job);
+    if (exit_code == CMD_OK) exit_code = import_write_transfers(job);
+    return exit_code == CMD_OK ? import_end_trace(job) : exit_code;
 }

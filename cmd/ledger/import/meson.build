@@ -18,5 +18,6 @@ cmd_sources += files(
   'summaries.c',
   'survey.c',
   'totals.c',
+  'trace.c',
   'transfers.c',
 )

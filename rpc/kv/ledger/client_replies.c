@@ -277,7 +277,9 @@ static struct ledger_reply read_outcomes(struct reader *reader,
     reader->is_sound &= from->n_results == transfer_count;
     for (size_t i = 0; i < from->n_results; i++)
         outcomes[i] = read_transfer_response(reader, from->results[i]);
-    return (struct ledger_reply){.result = LEDGER_DONE, .outcomes = outcomes};
+    return (struct ledger_reply){.result = LEDGER_DONE,
+                                 .outcomes = outcomes,
+                                 .imports = slice_make(from->imports.data, from->imports.len)};
 }
 
 static struct ledger_reply read_pending_list(struct reader *reader,

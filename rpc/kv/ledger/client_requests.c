@@ -186,6 +186,12 @@ static ProtobufCMessage *write_import(struct writer *writer, const struct ledger
     import->n_transfers = from->transfer_count;
     import->transfers = write_new_transfers(writer, from);
     import->dry_run = from->dry_run;
+    import->draft = from->draft;
+    import->begins = rpc_bytes_from_slice(from->begins);
+    import->n_completed = from->completed_count;
+    import->completed = ARENA_NEW_ARRAY(writer->arena, uint64_t, from->completed_count + 1);
+    for (uint32_t i = 0; i < from->completed_count; i++)
+        import->completed[i] = from->completed[i];
     import->change_id = write_text(writer, from->change_id);
     return &import->base;
 }

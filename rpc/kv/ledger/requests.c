@@ -206,6 +206,10 @@ bool ledger_request_from_proto(struct arena *arena, const ProtobufCMessage *mess
         const Flotilla__V1__ImportTransfersRequest *import = from;
         request->ledger = slice_from_text(import->ledger);
         request->dry_run = import->dry_run;
+        request->draft = import->draft;
+        request->begins = slice_make(import->begins.data, import->begins.len);
+        request->completed_count = (uint32_t)import->n_completed;
+        request->completed = import->completed;
         request->change_id = slice_from_text(import->change_id);
     } else if (request->op == LEDGER_REDACT) {
         const Flotilla__V1__RedactAccountRequest *step = from;

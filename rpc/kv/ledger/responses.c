@@ -289,6 +289,7 @@ static ProtobufCMessage *write_import(struct arena *arena, uint32_t count,
                                       const struct ledger_reply *reply) {
     Flotilla__V1__TransferBatchResponse *response =
         KV_NEW(arena, Flotilla__V1__TransferBatchResponse, flotilla__v1__transfer_batch_response);
+    response->imports = copy_bytes(arena, reply->imports);
     response->n_results = count;
     response->results = ARENA_NEW_ARRAY(arena, Flotilla__V1__TransferResponse *, count + 1);
     for (uint32_t i = 0; i < count; i++)

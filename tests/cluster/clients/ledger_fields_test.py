@@ -93,6 +93,9 @@ ONLY_IN_REQUESTS = {"Leg.choice", "LegChoice.FIXED", "LegChoice.UP_TO", "LegChoi
                     "LegChoice.REST"}
 # No program gives this, since the clients add up all pages.
 ONLY_BY_CLIENTS = {"TrialBalanceRequest.cursor"}
+ONLY_BY_THE_SHELL = {"ImportTransfersRequest.draft", "ImportTransfersRequest.begins",
+                     "ImportTransfersRequest.completed"}
+ONLY_FOR_THE_SHELL = {"TransferBatchResponse.imports"}
 
 # What a client may print before a value, in place of the field's name. Python has legs as dicts.
 LABELS = {"text": "", "Decline.index": "key", "Decline.refusal": "reason",
@@ -257,7 +260,7 @@ class Table(unittest.TestCase):
         self.assertEqual({method for method, _ in CALLS.values()}, set(METHODS))
         used = {part for call in CALLS for part in parts_in(request_of(call))}
         self.assertEqual(all_parts(method.input_type for method in METHODS.values()) - used,
-                         ONLY_IN_ANSWERS | ONLY_BY_CLIENTS,
+                         ONLY_IN_ANSWERS | ONLY_BY_CLIENTS | ONLY_BY_THE_SHELL,
                          "add these to CALLS, and to the four programs")
 
 
@@ -341,6 +344,7 @@ class Client:
 
     def test_all_of_an_answer_reaches_the_program(self):
         missing = all_parts(method.output_type for method in METHODS.values()) - ONLY_IN_REQUESTS
+        missing -= ONLY_FOR_THE_SHELL
         for call, scene in itertools.product(CALLS, SCENES):
             for path in paths_in(METHODS[CALLS[call][0]].output_type):
                 for index, value in enumerate(samples_of(path[-1])):

@@ -106,7 +106,7 @@ class Drafts(unittest.TestCase):
         self.ledger("discard", "--yes")
         file = self.file("date,amount", *1000 * ["2024-01-05,-1.00"])
         self.ledger("import", file, *GIRO, "--and", file, *CARD)
-        self.assertEqual(self.decisions(), 3, "a load keeps decisions and traces, and adds none")
+        self.assertEqual(self.decisions(), 4, "a load keeps decisions and traces, and adds none")
         self.assertEqual(self.balances()["world"], 200000)
         self.assertIn("2000 transfers and 3 accounts", self.ledger("discard", "card", "--yes"))
         self.assertIn("there is no ledger", self.ledger("check", code=1))

@@ -210,16 +210,22 @@ class GetAccountRequest(_message.Message):
     def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ..., at: _Optional[int] = ...) -> None: ...
 
 class ImportTransfersRequest(_message.Message):
-    __slots__ = ["change_id", "dry_run", "ledger", "transfers"]
+    __slots__ = ["begins", "change_id", "completed", "draft", "dry_run", "ledger", "transfers"]
+    BEGINS_FIELD_NUMBER: _ClassVar[int]
     CHANGE_ID_FIELD_NUMBER: _ClassVar[int]
+    COMPLETED_FIELD_NUMBER: _ClassVar[int]
+    DRAFT_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     LEDGER_FIELD_NUMBER: _ClassVar[int]
     TRANSFERS_FIELD_NUMBER: _ClassVar[int]
+    begins: bytes
     change_id: str
+    completed: _containers.RepeatedScalarFieldContainer[int]
+    draft: int
     dry_run: bool
     ledger: str
     transfers: _containers.RepeatedCompositeFieldContainer[NewTransfer]
-    def __init__(self, ledger: _Optional[str] = ..., transfers: _Optional[_Iterable[_Union[NewTransfer, _Mapping]]] = ..., dry_run: bool = ..., change_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, ledger: _Optional[str] = ..., transfers: _Optional[_Iterable[_Union[NewTransfer, _Mapping]]] = ..., dry_run: bool = ..., change_id: _Optional[str] = ..., draft: _Optional[int] = ..., begins: _Optional[bytes] = ..., completed: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class LedgerTotal(_message.Message):
     __slots__ = ["accounts", "credits", "currency", "debits", "decimals", "held", "prefix"]
@@ -470,10 +476,12 @@ class TransferBatchRequest(_message.Message):
     def __init__(self, ledger: _Optional[str] = ..., transfers: _Optional[_Iterable[_Union[NewTransfer, _Mapping]]] = ...) -> None: ...
 
 class TransferBatchResponse(_message.Message):
-    __slots__ = ["results"]
+    __slots__ = ["imports", "results"]
+    IMPORTS_FIELD_NUMBER: _ClassVar[int]
     RESULTS_FIELD_NUMBER: _ClassVar[int]
+    imports: bytes
     results: _containers.RepeatedCompositeFieldContainer[TransferResponse]
-    def __init__(self, results: _Optional[_Iterable[_Union[TransferResponse, _Mapping]]] = ...) -> None: ...
+    def __init__(self, results: _Optional[_Iterable[_Union[TransferResponse, _Mapping]]] = ..., imports: _Optional[bytes] = ...) -> None: ...
 
 class TransferName(_message.Message):
     __slots__ = ["change_id", "id", "ledger"]

@@ -1,0 +1,161 @@
+#!/usr/bin/python3
+"""An import that has stopped is not sealed or built upon, and its late batch lands nowhere."""
+
+# Takes about 10 s.
+
+import concurrent.futures
+import datetime
+import json
+import pathlib
+import sys
+import tempfile
+import unittest
+from typing import Any
+
+import grpc
+
+import cluster
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "clients/python"))
+from flotilla.v1 import ledger_pb2 as pb  # noqa: E402
+
+IMPORT = "/flotilla.v1.Ledger/ImportTransfers"
+GIRO = ("--currency", "EUR", "--account", "giro", "--counter-account", "world")
+CARD = ("--currency", "EUR", "--account", "card", "--counter-account", "shops")
+ROWS = 300  # more than the first batch takes
+
+
+class Relay(grpc.GenericRpcHandler):  # type: ignore[misc]
+    """Passes on the ledger's calls. It refuses the batches after `batches_left`, and keeps them."""
+
+    def __init__(self, channel: Any) -> None:
+        self.channel = channel
+        self.batches_left = 0
+        self.kept: list[bytes] = []
+
+    def service(self, details: Any) -> Any:
+        def serve(encoded: bytes, context: Any) -> Any:
+            if details.method == IMPORT:
+                request = pb.ImportTransfersRequest.FromString(encoded)
+                if request.transfers and not request.dry_run:
+                    self.batches_left -= 1
+                    if self.batches_left < 0:
+                        self.kept.append(encoded)
+                        context.abort(grpc.StatusCode.PERMISSION_DENIED, "held back")
+            try:
+                return self.channel.unary_unary(details.method)(encoded, timeout=60)
+            except grpc.RpcError as error:
+                context.abort(error.code(), error.details())
+
+        is_ours = details.method.startswith("/flotilla.v1.Ledger/")
+        return grpc.unary_unary_rpc_method_handler(serve) if is_ours else None
+
+
+class Unfinished(unittest.TestCase):
+    """Each test has a ledger of its own."""
+
+    servers: cluster.Cluster
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.servers = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1, secure=False))
+        cls.servers.admin("settings", "set", "safeguards", "on")
+
+    def setUp(self) -> None:
+        self.name = self.id().rpartition(".")[2][:64]
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.channel = self.enterContext(grpc.insecure_channel(self.servers.router_address))
+        self.relay = Relay(self.channel)
+        server = grpc.server(concurrent.futures.ThreadPoolExecutor(4), [self.relay])
+        self.relay_address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+        server.start()
+        self.addCleanup(lambda: server.stop(None).wait())
+
+    def file(self, year: int, rows: int = ROWS, amount: str = "1.00") -> str:
+        path = self.directory / f"{year}-{rows}-{amount}.csv"
+        path.write_text("date,amount\n" + "".join(
+            f"{datetime.date(year, 1, 1) + datetime.timedelta(day)},{amount}\n"
+            for day in range(rows)))
+        return str(path)
+
+    def ledger(self, command: str, *words: str, code: int = 0) -> str:
+        found, out, error = cluster.run(["ledger", command, self.name, "--timeout-ms", "60000",
+                                         "--router", self.servers.router_address, *words])
+        self.assertEqual(found, code, out + error)
+        return str(out + error)
+
+    def refusal(self, command: str, *words: str) -> str:
+        """It waits for its timeout, which a slow machine may spend on an earlier step."""
+        for timeout_ms in 500, 2000, 8000, 32000:
+            found, _, error = cluster.run(["ledger", command, self.name, *words, "--timeout-ms",
+                                           str(timeout_ms), "--router",
+                                           self.servers.router_address])
+            self.assertNotEqual(found, 0)
+            if "is not complete" in error:
+                return str(error)
+        self.fail(error)
+
+    def stop_import(self, path: str, batches: int = 1) -> None:
+        self.relay.batches_left = batches
+        found, _, error = cluster.run(["ledger", "import", self.name, path, *GIRO, "--timeout-ms",
+                                       "60000", "--router", self.relay_address])
+        self.assertEqual(found, 5, error)
+
+    def send(self, encoded: bytes) -> Any:
+        try:
+            self.channel.unary_unary(IMPORT)(encoded, timeout=60)
+        except grpc.RpcError as error:
+            return error.code()
+        return grpc.StatusCode.OK
+
+    def giro(self) -> int:
+        return int(json.loads(self.ledger("account", "giro", "--json"))["posted"])
+
+    def test_only_a_repeat_lets_the_accounts_go_on(self) -> None:
+        self.ledger("import", self.file(2022), *GIRO)
+        self.stop_import(self.file(2023))
+        self.assertIn("from 2023-01-01 to 2023-10-27",
+                      self.refusal("import", self.file(2024), *GIRO, "--seal"))
+        self.assertIn(f"discard {self.name} world", self.refusal("seal", "world"))
+        program = pb.ImportTransfersRequest.FromString(self.relay.kept[0])
+        program.draft = 0
+        self.assertEqual(self.send(program.SerializeToString()), grpc.StatusCode.UNAVAILABLE)
+        self.ledger("import", self.file(2024), *CARD, "--seal")  # other accounts do not wait
+        self.ledger("import", self.file(2022), *GIRO)  # nor does a file that adds nothing
+        self.refusal("import", self.file(2023, ROWS - 1), *GIRO)
+        self.ledger("import", self.file(2023, ROWS + 1), *GIRO)
+        self.ledger("import", self.file(2024), *GIRO, "--seal")
+        self.assertEqual(self.giro(), (3 * ROWS + 1) * 100)
+
+    def test_a_repeat_ends_an_import_that_had_booked_everything(self) -> None:
+        self.stop_import(self.file(2023))
+        self.assertEqual(self.send(self.relay.kept[0]), grpc.StatusCode.OK)
+        self.refusal("seal", "giro")
+        told = self.ledger("import", self.file(2023), *GIRO, "--seal")
+        self.assertIn("imported 0 transfers", told)
+
+    def test_a_late_batch_does_not_land_after_a_discard_or_a_drop(self) -> None:
+        for command in "discard", "drop":
+            with self.subTest(command):
+                self.name = f"late-{command}"
+                self.stop_import(self.file(2024, amount="100.00"))
+                self.ledger(command, "--yes")
+                self.ledger("import", self.file(2023), *GIRO)
+                self.assertEqual(self.send(self.relay.kept[-1]), grpc.StatusCode.INVALID_ARGUMENT)
+                self.ledger("seal", "giro", "world")
+                self.assertEqual(self.giro(), ROWS * 100)
+
+    def test_an_import_that_cannot_be_deleted_is_given_up_by_name(self) -> None:
+        self.ledger("import", self.file(2022), *GIRO[:-1], "old-world")
+        self.ledger("seal", "old-world")
+        self.stop_import(self.file(2023))
+        self.ledger("discard", "--yes", code=1)
+        self.refusal("seal", "giro")
+        self.assertIn("is given up", self.ledger("discard", "giro", "--yes"))
+        self.ledger("seal", "giro", "world")
+        self.ledger("check")
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    unittest.main(verbosity=2)
