@@ -173,8 +173,7 @@ Test(ledger_copier, a_paused_ledger_decides_nothing_and_can_be_read) {
     const char *before = view();
     succeed(TASK(PAUSE));
     expect(
-        make(
-            "transfer t bank:-1 ada:1;transfer u ada:-999 bob:999;void tip;close ada;open cy EUR"),
+        make("transfer t bank:-1 ada:1;transfer u ada:-999 bob:999;void tip;close ada;open cy EUR"),
         "unknown;unknown;unknown;unknown;unknown;");
     rig_wait_ms(3000, true);
     expect(view(), before);
