@@ -47,6 +47,7 @@ ledger_sources = files(
   'copier/progress.c',
   'copier/proof.c',
   'copier/rebook.c',
+  'copier/recall.c',
   'copier/repair.c',
   'copier/source.c',
   'copier/steps.c',
@@ -77,6 +78,7 @@ ledger_sources = files(
   'rows/marker.c',
   'rows/rows.c',
   'rows/totals.c',
+  'rows/traces.c',
 )
 
 ledger_lib = static_library('ledger', ledger_sources,

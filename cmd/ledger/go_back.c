@@ -1,5 +1,8 @@
 /* `flotilla ledger go-back`: the copier's repair, with the ledger's own past as its source. That is
- * saved as an export first, so a later run does not depend on the cluster's retention. */
+ * saved as an export first, so a later run does not depend on the cluster's retention.
+ *
+ * A file that is there already may be of any cluster. It is compared with this one's past, for as
+ * long as that is retained. After that, the copier judges it by the marker and the present rows. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -8,6 +11,7 @@
 
 #include "base/containers/list.h"
 #include "base/resources/whole_file.h"
+#include "clients/c/retry.h"
 #include "cmd/kv/steps.h"
 #include "cmd/ledger/group.h"
 #include "cmd/ledger/pause.h"
@@ -55,6 +59,7 @@ static const struct config_table go_back_table = {
 /* An export that is being written. */
 struct saving {
     struct whole_file file;
+    bool only_tallies; /* it has no file */
     uint64_t at;
     struct buf next_key; /* at which the next part begins */
     struct ledger_copy_source versions;
@@ -69,7 +74,10 @@ struct run {
     uint64_t moment;
     struct buf past_path, present_path;
     struct saving present;
-    int fd; /* of the first; -1: it is not open */
+    int fd;           /* of the first; -1: it is not open */
+    bool was_saved;   /* by an earlier run */
+    bool is_unproven; /* and the cluster no longer retains its moment */
+    struct export_tally tally;
     struct export_check check;
     struct export_ledgers past;
     struct kv_copying copying;
@@ -79,7 +87,9 @@ struct run {
 
 static bool flush_text(struct saving *saving) {
     const enum status status =
-        whole_file_append(&saving->file, slice_from_buf(&saving->text), &saving->error);
+        saving->only_tallies
+            ? STATUS_OK
+            : whole_file_append(&saving->file, slice_from_buf(&saving->text), &saving->error);
     buf_clear(&saving->text);
     return status == STATUS_OK;
 }
@@ -140,7 +150,7 @@ static int save_part(const struct run *run, struct saving *saving, bool *ret_is_
     arena_done(&arena);
     if (saving->error.len > 0) return tell_error(run, saving);
     *ret_is_last = saving->tally.rows == rows_before;
-    if (exit_code != CMD_OK || !*ret_is_last) return exit_code;
+    if (exit_code != CMD_OK || !*ret_is_last || saving->only_tallies) return exit_code;
     export_frame_append_end(&saving->text, saving->tally, saving->at);
     if (flush_text(saving) && whole_file_commit(&saving->file, &saving->error) == STATUS_OK)
         return CMD_OK;
@@ -155,6 +165,25 @@ static int save_past(const struct run *run, const char *path) {
         exit_code = save_part(run, &saving, &is_last);
     saving_done(&saving);
     return exit_code;
+}
+
+/* The exit code. */
+static int compare_past(const struct run *run, const char *path) {
+    struct saving own = {.only_tallies = true, .at = run->moment};
+    int exit_code = CMD_OK;
+    buf_assign(&own.next_key, run->span.start);
+    for (bool is_last = false; exit_code == CMD_OK && !is_last;)
+        exit_code = save_part(run, &own, &is_last);
+    const bool is_own = own.tally.rows == run->tally.rows &&
+                        own.tally.checksum == run->tally.checksum &&
+                        own.tally.versions == run->tally.versions;
+    saving_done(&own);
+    if (exit_code != CMD_OK || is_own) return exit_code;
+    common_complain_text(run->session->command,
+                         "%s has other rows than this ledger had at that moment, so it was saved "
+                         "from another cluster or ledger. Give another --save",
+                         path);
+    return CMD_FAILED;
 }
 
 static const char *name_file(const struct run *run, struct buf *path, uint64_t version) {
@@ -185,7 +214,9 @@ static enum ledger_read save_present(void *ctx, struct buf *error) {
 }
 
 static void note_row(void *ctx, const struct row_reader *reader) {
-    export_ledgers_note(ctx, reader);
+    struct run *run = ctx;
+    export_ledgers_note(&run->past, reader);
+    export_tally_add_row(&run->tally, &reader->row);
 }
 
 static enum status check_past(struct run *run, struct buf *error) {
@@ -203,12 +234,34 @@ static enum status check_past(struct run *run, struct buf *error) {
     return status;
 }
 
+static void note_retention(void *ctx, const struct router_reply *reply) {
+    *(bool *)ctx = reply->code != ROUTER_OK && reply->reason == REASON_COMPACTED;
+}
+
+/* Any other failure of the read shows again in the scan that follows. */
+static bool is_retained(const struct run *run, uint64_t moment) {
+    struct router_request get = {.op = ROUTER_GET,
+                                 .read_mode = RANGE_READ_AT,
+                                 .at = moment,
+                                 .key_count = 1,
+                                 .keys = &run->span.start};
+    bool is_compacted = false;
+    library_read(kv_library(run->session->kv), &get, run->options->kv.timeout_ms * 1000,
+                 note_retention, &is_compacted);
+    return !is_compacted;
+}
+
+static void find_past(struct run *run) {
+    run->was_saved = access(name_file(run, &run->past_path, run->moment), F_OK) == 0;
+    run->is_unproven = run->was_saved && !is_retained(run, run->moment);
+}
+
 /* The exit code. */
 static int open_past(struct run *run) {
     const char *command = run->session->command;
-    const char *path = name_file(run, &run->past_path, run->moment);
+    const char *path = buf_text(&run->past_path);
     struct buf error = {0};
-    const int exit_code = access(path, F_OK) == 0 ? CMD_OK : save_past(run, path);
+    const int exit_code = run->was_saved ? CMD_OK : save_past(run, path);
     if (exit_code == CMD_USAGE)
         common_complain_text(command, "for a moment that the cluster no longer retains, restore "
                                       "the ledger's prefix from a backup, with --overwrite");
@@ -223,7 +276,8 @@ static int open_past(struct run *run) {
                              path, buf_text(&error));
     buf_done(&error);
     if (status == STATUS_SHUTDOWN) return CMD_UNAVAILABLE;
-    return status == STATUS_OK ? CMD_OK : CMD_FAILED;
+    if (status != STATUS_OK) return CMD_FAILED;
+    return run->was_saved && !run->is_unproven ? compare_past(run, path) : CMD_OK;
 }
 
 /* ---- the command ---- */
@@ -254,6 +308,7 @@ static int start_copier(struct run *run) {
     const struct ledger_copier_config config = {.task = LEDGER_TASK_GO_BACK,
                                                 .source = export_ledgers_source(&run->past),
                                                 .moment = run->moment,
+                                                .is_unproven = run->is_unproven,
                                                 .may_repair = true,
                                                 .accepts_damage = run->options->accept_damage,
                                                 .left_out_count = (uint32_t)ids->count,
@@ -289,18 +344,43 @@ static int print_result(struct run *run) {
     return kv_print_take(run->session->kv, &out) ? CMD_OK : CMD_FAILED;
 }
 
-static int go_back(struct ledger_session *session, void *target) {
+/* A moment may have what an earlier repair has left out. The moment before that gives the same
+ * books without it. The exit code. */
+static int repair(struct run *run, uint64_t *ret_earlier) {
+    const struct ledger_copier_report *report = ledger_copier_report(run->copying.copier);
+    const char *command = run->session->command;
+    run->copying.keeps_error = true;
+    const int exit_code = kv_copying_run(&run->copying, LEDGER_STAGE_OPEN);
+    if (!report->error) return exit_code;
+    const uint64_t earlier = report->earlier_moment;
+    if (earlier == 0 || earlier >= run->moment || !is_retained(run, earlier)) {
+        common_complain_text(command, "%s", report->error);
+        return exit_code;
+    }
+    common_complain_text(command,
+                         "that moment has transfers or changes that an earlier repair has left "
+                         "out, so this goes back to version %" PRIu64 ", which is before them",
+                         earlier);
+    *ret_earlier = earlier;
+    return exit_code;
+}
+
+/* Moment 0 is that of --to. The exit code, which counts unless there is an earlier moment. */
+static int go_back_to(struct ledger_session *session, const struct go_back_options *options,
+                      uint64_t moment, uint64_t *ret_earlier) {
     struct arena *arena = &session->arena;
     struct run run = {.session = session,
-                      .options = target,
+                      .options = options,
+                      .moment = moment,
                       .span = ledger_span_of(arena, ledger_prefix(arena, session->ledger)),
                       .fd = -1,
-                      .check = {note_row, &run.past},
+                      .check = {note_row, &run},
                       .past.check = &run.check};
-    int exit_code = choose_moment(&run);
+    int exit_code = moment > 0 ? CMD_OK : choose_moment(&run);
+    if (exit_code == CMD_OK) find_past(&run);
     if (exit_code == CMD_OK) exit_code = start_copier(&run);
     if (exit_code == CMD_OK) exit_code = open_past(&run);
-    if (exit_code == CMD_OK) exit_code = kv_copying_run(&run.copying, LEDGER_STAGE_OPEN);
+    if (exit_code == CMD_OK) exit_code = repair(&run, ret_earlier);
     if (exit_code == CMD_OK) exit_code = print_result(&run);
     ledger_copier_free(run.copying.copier);
     saving_done(&run.present);
@@ -310,6 +390,15 @@ static int go_back(struct ledger_session *session, void *target) {
     buf_done(&run.past_path);
     buf_done(&run.present_path);
     return exit_code;
+}
+
+static int go_back(struct ledger_session *session, void *target) {
+    for (uint64_t moment = 0;;) {
+        uint64_t earlier = 0;
+        const int exit_code = go_back_to(session, target, moment, &earlier);
+        if (earlier == 0) return exit_code;
+        moment = earlier;
+    }
 }
 
 static int run_go_back(const struct command_args *args) {

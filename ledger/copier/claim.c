@@ -4,21 +4,85 @@
 #define SCRATCH_BYTES 256U
 #define STAMPS_PER_WRITE 32U /* or all that a page has; early writes stop the traffic sooner */
 
+/* ---- looking ---- */
+
+/* A plain pause, or a recovery's, must work when the entry's range does not. */
+static bool consults_entry(const struct ledger_claim *claim) {
+    const struct ledger_copier_config *config = &claim->link->config;
+    if (!ledger_catalog_is_on(config->cluster_version)) return false;
+    if (config->task == LEDGER_TASK_PAUSE) return config->may_be_empty && !config->marks_torn;
+    return config->task != LEDGER_TASK_DISCARD;
+}
+
+/* The marker, and perhaps the entry, at one snapshot. NULL: not yet. */
+static const struct range_row *get_rows(struct ledger_claim *claim) {
+    struct router_pager *pager = &claim->link->pager;
+    if (!consults_entry(claim)) return ledger_link_get(claim->link, claim->span.start);
+    struct arena scratch = {.block_bytes = SCRATCH_BYTES};
+    const struct slice keys[] = {claim->span.start, ledger_catalog_key(&scratch, claim->ledger)};
+    const struct router_request get = {.op = ROUTER_GET,
+                                       .read_mode = RANGE_READ_AT,
+                                       .at = RANGE_AT_NOW,
+                                       .key_count = 2,
+                                       .keys = keys};
+    const bool is_answered = router_pager_poll(pager, get);
+    arena_done(&scratch);
+    return is_answered ? pager->page.rows : NULL;
+}
+
+static bool fail_for_entry(struct ledger_claim *claim, const char *fault) {
+    struct buf text = {0};
+    buf_printf(&text, "the catalog entry of the ledger %.*s %s; use the newest release",
+               LEDGER_SLICE(claim->ledger), fault);
+    ledger_link_fail(claim->link, slice_from_buf(&text));
+    buf_done(&text);
+    return false;
+}
+
+static bool take_entry(struct ledger_claim *claim, const struct range_row *row) {
+    return ledger_catalog_decode(&claim->entry_arena, row->value, row->version, &claim->entry) ||
+           fail_for_entry(claim, "has an unknown format");
+}
+
+static bool take_traces(struct ledger_claim *claim, const struct range_row *row) {
+    const struct slice before = ledger_catalog_field(&claim->entry, LEDGER_CATALOG_TRACES);
+    claim->entry_arena.block_bytes = SCRATCH_BYTES;
+    if (!take_entry(claim, row)) return false;
+    claim->are_traces_changed =
+        !slice_equal(before, ledger_catalog_field(&claim->entry, LEDGER_CATALOG_TRACES));
+    claim->traces = ledger_traces_of(&claim->entry_arena, &claim->entry);
+    claim->has_entry = row->version > 0;
+    return true;
+}
+
 bool ledger_claim_look(struct ledger_claim *claim) {
-    const struct range_row *row = ledger_link_get(claim->link, claim->span.start);
+    const struct range_row *row = get_rows(claim);
     if (!row) return false;
     claim->found = row->version > 0 ? ledger_marker_decode(row->value) : (struct ledger_marker){0};
     claim->found_version = row->version;
     claim->found_at = claim->link->pager.page.as_of;
-    return true;
+    return !consults_entry(claim) || take_traces(claim, &row[1]);
 }
 
-/* A refusal ends the run. */
+/* ---- writing ---- */
+
+static uint64_t now_us(const struct ledger_claim *claim) {
+    const struct router_port *port = &claim->link->config.port;
+    return port->now_us(port->ctx);
+}
+
+/* A refusal ends the run, unless only the entry has changed: others write its other fields. */
 static bool commit(struct ledger_claim *claim, struct txn_command command) {
     struct buf text = {0};
     ASSERT(command.guard_count > 0 && slice_equal(command.guards->key, claim->span.start));
     const struct txn_outcome *outcome = ledger_link_write(claim->link, command);
     if (!outcome || outcome->result == TXN_DONE) return outcome != NULL;
+    if (outcome->result == TXN_REFUSED_GUARD && claim->is_entry_read && command.guard_count == 2 &&
+        outcome->index == 1) {
+        claim->is_entry_read = false;
+        claim->link->report.due_us = now_us(claim);
+        return false;
+    }
     if (outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD)
         buf_printf(&text,
                    "another command has changed the ledger %.*s meanwhile; wait for that to end, "
@@ -40,11 +104,6 @@ static struct txn_guard own_marker(const struct ledger_claim *claim) {
         .kind = TXN_GUARD_VERSION, .key = claim->span.start, .version = claim->version};
 }
 
-static uint64_t now_us(const struct ledger_claim *claim) {
-    const struct router_port *port = &claim->link->config.port;
-    return port->now_us(port->ctx);
-}
-
 /* A load's marker stays as release 0.6.0 reads it, since that waits for loads. */
 static bool promises_renewals(const struct ledger_claim *claim, enum ledger_marker_kind kind) {
     return claim->link->config.cluster_version >= LEDGER_MARKER_RENEWED_CLUSTER_VERSION &&
@@ -60,18 +119,45 @@ static bool is_torn(const struct ledger_claim *claim, enum ledger_marker_kind ki
     return claim->version > 0 ? claim->written.is_torn : claim->found.is_torn;
 }
 
+/* The traces change only together with the marker, so those of the last look still hold. */
+static bool read_entry(struct ledger_claim *claim) {
+    if (claim->is_entry_read) return true;
+    const struct range_row *rows = get_rows(claim);
+    claim->is_entry_read = rows && take_entry(claim, &rows[1]);
+    return claim->is_entry_read;
+}
+
+/* A run with a source brings accounts, so it makes an entry even without traces. */
+static bool add_traces(struct ledger_claim *claim, struct arena *scratch,
+                       const struct ledger_traces *traces, struct txn_command *command) {
+    if (!read_entry(claim)) return false;
+    struct ledger_catalog_entry entry = claim->entry;
+    if (!ledger_catalog_set(scratch, &entry, LEDGER_CATALOG_TRACES,
+                            ledger_traces_encode(scratch, traces)))
+        return fail_for_entry(claim, "is full of unknown fields");
+    const bool is_missing = entry.version == 0 && claim->link->config.task >= LEDGER_TASK_IMPORT;
+    if (!is_missing && slice_equal(entry.fields, claim->entry.fields)) return true;
+    command->guards[command->guard_count++] = ledger_catalog_guard(scratch, claim->ledger, &entry);
+    command->ops[command->op_count++] = ledger_catalog_put(scratch, claim->ledger, &entry);
+    return true;
+}
+
 static bool write_marker(struct ledger_claim *claim, struct txn_guard guard,
-                         struct ledger_marker marker) {
+                         struct ledger_marker marker, const struct ledger_traces *traces) {
     const bool opens = marker.kind == LEDGER_MARKER_NONE;
     struct arena scratch = {.block_bytes = SCRATCH_BYTES};
-    struct txn_op op = {.kind = opens ? TXN_OP_DELETE : TXN_OP_PUT, .key = claim->span.start};
+    struct txn_guard guards[2] = {guard};
+    struct txn_op ops[2] = {{.kind = opens ? TXN_OP_DELETE : TXN_OP_PUT, .key = claim->span.start}};
+    struct txn_command command = {.guard_count = 1, .guards = guards, .op_count = 1, .ops = ops};
     marker.is_renewed = promises_renewals(claim, marker.kind);
     marker.is_torn = is_torn(claim, marker.kind);
-    if (!opens) op.value = ledger_marker_encode(&scratch, &marker);
-    const bool is_done = commit(
-        claim, (struct txn_command){.guard_count = 1, .guards = &guard, .op_count = 1, .ops = &op});
+    if (!opens) ops->value = ledger_marker_encode(&scratch, &marker);
+    const bool has_traces = traces && consults_entry(claim);
+    const bool is_done =
+        (!has_traces || add_traces(claim, &scratch, traces, &command)) && commit(claim, command);
     arena_done(&scratch);
     if (!is_done) return false;
+    if (has_traces) claim->is_entry_read = false;
     claim->version = opens ? 0 : claim->link->pager.outcome.commit_ts;
     claim->written = marker;
     claim->written_us = now_us(claim);
@@ -79,21 +165,23 @@ static bool write_marker(struct ledger_claim *claim, struct txn_guard guard,
 }
 
 /* A guard on the marker's absence would let a late write pass after another run has ended. */
-bool ledger_claim_take(struct ledger_claim *claim, struct ledger_marker marker, bool is_bare) {
+bool ledger_claim_take(struct ledger_claim *claim, struct ledger_marker marker, bool is_bare,
+                       const struct ledger_traces *traces) {
     struct arena *arena = &claim->arena;
     struct txn_guard unchanged = {
         .kind = TXN_GUARD_UNCHANGED, .key = claim->span.start, .version = claim->found_at};
     if (is_bare) unchanged.end = ledger_section(arena, claim->ledger, LEDGER_ROW_DIRECTORY);
     claim->link->report.has_begun = true;
-    const bool is_done = write_marker(claim, unchanged, marker);
+    const bool is_done = write_marker(claim, unchanged, marker, traces);
     arena_reset(arena);
     if (!is_done) return false;
     claim->stamp = claim->version;
     return true;
 }
 
-bool ledger_claim_change(struct ledger_claim *claim, struct ledger_marker marker) {
-    return write_marker(claim, own_marker(claim), marker);
+bool ledger_claim_change(struct ledger_claim *claim, struct ledger_marker marker,
+                         const struct ledger_traces *traces) {
+    return write_marker(claim, own_marker(claim), marker, traces);
 }
 
 uint64_t ledger_claim_renewal_us(const struct ledger_claim *claim) {
@@ -208,4 +296,8 @@ void ledger_claim_done(struct ledger_claim *claim) {
     arena_done(&claim->arena);
     claim->arena = (struct arena){0};
     claim->batch = (struct txn_command){0};
+}
+
+void ledger_claim_free_traces(struct ledger_claim *claim) {
+    arena_done(&claim->entry_arena);
 }

@@ -5,6 +5,7 @@
 
 #include "ledger/copier/link.h"
 #include "ledger/rows/marker.h"
+#include "ledger/rows/traces.h"
 
 /* Zeroed, but for the first three. */
 struct ledger_claim {
@@ -19,15 +20,26 @@ struct ledger_claim {
     struct ledger_marker written; /* the last one */
     uint64_t written_us;
     uint64_t flushed_at; /* the version of its last write of other rows; 0: there was none */
+    /* ---- of the catalog entry, if the task consults it ---- */
+    struct ledger_traces traces; /* as the last look has found them */
+    bool has_entry;
+    bool are_traces_changed;           /* between two looks */
+    struct ledger_catalog_entry entry; /* as it was read for the next write */
+    bool is_entry_read;
+    struct arena entry_arena;
     /* ---- the next write ---- */
     struct arena arena;
     struct txn_command batch;
 };
 
-bool ledger_claim_look(struct ledger_claim *claim); /* sets `found` */
-/* Replaces what it has found by this marker. With `is_bare`, no account may have changed since. */
-bool ledger_claim_take(struct ledger_claim *claim, struct ledger_marker marker, bool is_bare);
-bool ledger_claim_change(struct ledger_claim *claim, struct ledger_marker marker); /* NONE opens */
+bool ledger_claim_look(struct ledger_claim *claim); /* sets `found` and `traces` */
+/* Replaces what it has found by this marker. With `is_bare`, no account may have changed since.
+ * The same write stores the traces, unless they are NULL. */
+bool ledger_claim_take(struct ledger_claim *claim, struct ledger_marker marker, bool is_bare,
+                       const struct ledger_traces *traces);
+/* Likewise, it replaces its own marker. NONE opens. */
+bool ledger_claim_change(struct ledger_claim *claim, struct ledger_marker marker,
+                         const struct ledger_traces *traces);
 /* When the marker must be written again, to show that the run lives. UINT64_MAX: never. */
 uint64_t ledger_claim_renewal_us(const struct ledger_claim *claim);
 /* Proves that the ledger has no marker. A look does not, since a standby's rows may be old. */
@@ -47,6 +59,7 @@ void ledger_claim_stamp(struct ledger_claim *claim, const struct range_row *row)
 /* Stamps all terms among the cursor's rows. After that, no guessed or earlier guard passes. */
 bool ledger_claim_fence(struct ledger_claim *claim, struct router_cursor *accounts);
 bool ledger_claim_erase(struct ledger_claim *claim, struct router_cursor *rows);
-void ledger_claim_done(struct ledger_claim *claim); /* frees its memory; it stays valid */
+void ledger_claim_done(struct ledger_claim *claim); /* frees the next write; it stays valid */
+void ledger_claim_free_traces(struct ledger_claim *claim);
 
 #endif

@@ -24,8 +24,11 @@ struct ledger_copier *ledger_copier_new(const struct ledger_copier_config *confi
 
 void ledger_copier_free(struct ledger_copier *copier) {
     if (!copier) return;
-    for (size_t i = 0; i < copier->count; i++)
+    for (size_t i = 0; i < copier->count; i++) {
         ledger_claim_done(&copier->jobs[i].claim);
+        ledger_claim_free_traces(&copier->jobs[i].claim);
+    }
+    ledger_recall_done(&copier->recall);
     ledger_link_free(copier->link);
     router_cursor_done(&copier->cursor);
     ledger_walk_done(&copier->walk);
@@ -165,7 +168,7 @@ static bool run(struct ledger_copier *copier, enum ledger_stage stage) {
         run_without_sending(copier, stage))
         return true;
     if (!copier->renewing && may_renew(link)) copier->renewing = find_due_claim(copier, now_us);
-    if (copier->renewing && !ledger_claim_change(copier->renewing, copier->renewing->written))
+    if (copier->renewing && !ledger_claim_change(copier->renewing, copier->renewing->written, NULL))
         return false;
     copier->renewing = NULL;
     return run_stages(copier, stage);

@@ -44,6 +44,7 @@ struct ledger_copier_config {
 
     struct ledger_source source;
     uint64_t moment;     /* of the source; 0: unknown */
+    bool is_unproven;    /* nothing shows that the source is this ledger's own past */
     bool may_repair;     /* a ledger may have books here */
     bool must_repair;    /* it must have some */
     bool accepts_damage; /* books may open although they are unsound, or lose transfers */
@@ -99,7 +100,8 @@ struct ledger_copier_report {
     /* ---- after a failure ---- */
     const char *error; /* NULL: there is none */
     bool is_denied;
-    uint64_t begun_moment; /* of the unfinished restore that it has met, or 0 */
+    uint64_t earlier_moment; /* for the same repair without what earlier ones have left out, or 0 */
+    uint64_t begun_moment;   /* of the unfinished restore that it has met, or 0 */
 };
 
 struct ledger_copier *ledger_copier_new(const struct ledger_copier_config *config);

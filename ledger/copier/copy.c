@@ -1,9 +1,41 @@
 /* The plan that copies a source into a ledger without books. */
 #include "ledger/copier/steps.h"
 
-/* A load's rows come from the ledger's own rules, so the check of the stored rows will do. */
+/* A load's rows come from the ledger's own rules, so the check of the stored rows will do.
+ * It begins a ledger anew, as a program may, so it consults no traces either. */
 static bool checks_source(const struct ledger_copier *copier) {
     return copier->link->config.task != LEDGER_TASK_LOAD;
+}
+
+/* One flag consents to all objections, so the refusal tells of all. */
+static void object_to_copy(struct ledger_copier *copier, const struct ledger_job *job) {
+    const struct slice ledger = job->claim.ledger;
+    struct buf reasons = {0};
+    ledger_recall_object(&copier->recall, &reasons);
+    if (copier->proof.is_unsound)
+        buf_printf(&copier->refusal,
+                   "the ledger %.*s is damaged at the source (%s); choose a moment at which it was "
+                   "sound, or copy it as it is with --accept-damage%s",
+                   LEDGER_SLICE(ledger), ledger_proof_finding(&copier->proof),
+                   reasons.len > 0 ? ". Also, " : "");
+    if (reasons.len > 0)
+        buf_printf(&copier->refusal,
+                   "the copy into the ledger %.*s needs consent. %sTo consent to all of this, give "
+                   "--accept-damage",
+                   LEDGER_SLICE(ledger), buf_text(&reasons));
+    buf_done(&reasons);
+}
+
+static enum ledger_step judge_source(struct ledger_copier *copier, struct ledger_job *job) {
+    job->claimed_traces = ledger_job_copy_traces(copier, job);
+    if (!checks_source(copier)) return LEDGER_STEP_NEXT;
+    (void)ledger_proof_end(&copier->proof); /* the verdict is enough */
+    ledger_recall_end(&copier->recall, &copier->walk, false, false);
+    if (!copier->link->config.accepts_damage) object_to_copy(copier, job);
+    if (copier->refusal.len > 0) return ledger_step_give_up(copier, job);
+    ledger_source_conclude(copier, job);
+    job->claimed_traces = job->committed_traces;
+    return LEDGER_STEP_NEXT;
 }
 
 static enum ledger_step judge_new_copy(struct ledger_copier *copier, struct ledger_job *job) {
@@ -28,14 +60,8 @@ static enum ledger_step judge_new_copy(struct ledger_copier *copier, struct ledg
         return ledger_step_refuse(
             copier, job, "no copy of the ledger %.*s has begun here; leave out --from-line",
             LEDGER_SLICE(ledger));
-    (void)ledger_proof_end(&copier->proof); /* the verdict is enough */
-    if (checks_source(copier) && copier->proof.is_unsound && !config->accepts_damage)
-        return ledger_step_refuse(copier, job,
-                                  "the ledger %.*s is damaged at the source (%s); choose a moment "
-                                  "at which it was sound, or copy it as it is with --accept-damage",
-                                  LEDGER_SLICE(ledger), ledger_proof_finding(&copier->proof));
     copier->continues |= job->is_committed;
-    return LEDGER_STEP_NEXT;
+    return judge_source(copier, job);
 }
 
 /* Checks the source, unless the ledger turns out to have books. */
@@ -44,13 +70,15 @@ static enum ledger_step inspect(struct ledger_copier *copier, struct ledger_job 
     enum ledger_read read;
     if (ledger_step_begins(copier)) {
         ledger_source_begin_walk(copier, job);
+        ledger_recall_begin(&copier->recall, &job->claim, false);
         copier->cursor.at = RANGE_AT_NOW;
         if (job->is_committed) router_cursor_skip(&copier->cursor, job->claim.span.end);
     }
     while ((read = ledger_walk_next(&copier->walk, &pair)) == LEDGER_READ_ROW) {
         if (pair.present && !ledger_pair_is_refusal(&pair)) return LEDGER_STEP_SURVEY;
-        if (pair.wanted && checks_source(copier))
-            ledger_proof_take_unwritten(&copier->proof, pair.bytes, pair.wanted->value);
+        if (!pair.wanted || !checks_source(copier)) continue;
+        ledger_proof_take_unwritten(&copier->proof, pair.bytes, pair.wanted->value);
+        ledger_recall_take(&copier->recall, &pair, false);
     }
     return read == LEDGER_READ_END ? judge_new_copy(copier, job) : LEDGER_STEP_WAIT;
 }

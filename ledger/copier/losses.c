@@ -55,55 +55,56 @@ void ledger_survey_find_mistake(const struct ledger_survey *survey, bool is_cont
     }
 }
 
-struct names {
-    struct buf text;
-    uint64_t count;
-};
-
-static void add_name(struct names *names, struct slice id) {
+void ledger_names_add(struct ledger_names *names, struct slice id) {
     if (names->count++ < IDS_NAMED_MAX)
         buf_printf(&names->text, "%s%.*s", names->count > 1 ? ", " : "", LEDGER_SLICE(id));
 }
 
-static void object_take(struct buf *out, const char *loss, struct names *names,
-                        const char *advice) {
+void ledger_names_object_take(struct buf *out, const char *loss, struct ledger_names *names,
+                              const char *advice) {
     if (names->count > IDS_NAMED_MAX)
         buf_printf(&names->text, " and %" PRIu64 " more", names->count - IDS_NAMED_MAX);
     if (names->count > 0) buf_printf(out, "%s: %s. %s. ", loss, buf_text(&names->text), advice);
     buf_done(&names->text);
+    *names = (struct ledger_names){0};
 }
 
 static void object_for_accounts(const struct ledger_survey *survey, struct buf *out) {
-    struct names archived = {0};
-    struct names changed = {0};
-    struct names returned = {0};
-    struct names discarded = {0};
+    struct ledger_names archived = {0};
+    struct ledger_names changed = {0};
+    struct ledger_names returned = {0};
+    struct ledger_names discarded = {0};
     LEDGER_EACH(node, &survey->accounts) {
         const struct ledger_surveyed_account *account =
             CONTAINER_OF(node, struct ledger_surveyed_account, node);
-        if (has_lost_archived(account)) add_name(&archived, node->key);
-        if (account->has_lost_change && !account->is_left_out) add_name(&changed, node->key);
-        if (has_partly_returned(account)) add_name(&returned, node->key);
+        if (has_lost_archived(account)) ledger_names_add(&archived, node->key);
+        if (account->has_lost_change && !account->is_left_out)
+            ledger_names_add(&changed, node->key);
+        if (has_partly_returned(account)) ledger_names_add(&returned, node->key);
         if (account->is_reopened && account->source.state == LEDGER_IMPORTING)
-            add_name(&discarded, node->key);
+            ledger_names_add(&discarded, node->key);
     }
-    object_take(out,
-                "These accounts would lose later transfers whose records are gone and whose "
-                "entries are archived",
-                &archived, "Choose a moment that has them");
-    object_take(out, "These accounts would lose later changes, such as a freeze", &changed,
-                "Choose a moment that has them, or give each account's key to --leave-out");
-    object_take(out,
-                "These accounts have only a part of an archive back, and would return to their "
-                "opening entries",
-                &returned, "Import all its files first");
-    object_take(out, "These accounts were opened anew, and would get a discarded import back",
-                &discarded, "Choose a moment after the discard");
+    ledger_names_object_take(
+        out,
+        "These accounts would lose later transfers whose records are gone and whose "
+        "entries are archived",
+        &archived, "Choose a moment that has them");
+    ledger_names_object_take(
+        out, "These accounts would lose later changes, such as a freeze", &changed,
+        "Choose a moment that has them, or give each account's key to --leave-out");
+    ledger_names_object_take(
+        out,
+        "These accounts have only a part of an archive back, and would return to their "
+        "opening entries",
+        &returned, "Import all its files first");
+    ledger_names_object_take(
+        out, "These accounts were opened anew, and would get a discarded import back", &discarded,
+        "Choose a moment after the discard");
 }
 
 void ledger_survey_object(const struct ledger_survey *survey, struct buf *out) {
-    struct names lost = {0};
-    struct names misfits = {0};
+    struct ledger_names lost = {0};
+    struct ledger_names misfits = {0};
     if (survey->has_other_history)
         buf_printf(
             out,
@@ -112,17 +113,19 @@ void ledger_survey_object(const struct ledger_survey *survey, struct buf *out) {
             "two. Only if it is a different ledger, choose another name with --into. ");
     LEDGER_EACH(node, &survey->transfers) {
         const struct ledger_later *later = CONTAINER_OF(node, struct ledger_later, node);
-        if (is_lost(later) && !later->is_left_out) add_name(&lost, later->id);
-        if (later->booking.is_misfit || later->ending.is_misfit) add_name(&misfits, later->id);
+        if (is_lost(later) && !later->is_left_out) ledger_names_add(&lost, later->id);
+        if (later->booking.is_misfit || later->ending.is_misfit)
+            ledger_names_add(&misfits, later->id);
     }
-    object_take(
+    ledger_names_object_take(
         out,
         "These later transfers would be lost, since their records are gone or their ids are taken",
         &lost, "Choose a moment that has them, or give each to --leave-out");
-    object_take(out,
-                "These later postings and adjustments, or the voids or expiries of these pending "
-                "transfers, do not fit what would be held before them",
-                &misfits, "Keep the transfers that they rest on, or give each to --leave-out");
+    ledger_names_object_take(
+        out,
+        "These later postings and adjustments, or the voids or expiries of these pending "
+        "transfers, do not fit what would be held before them",
+        &misfits, "Keep the transfers that they rest on, or give each to --leave-out");
     object_for_accounts(survey, out);
 }
 

@@ -33,7 +33,29 @@ static enum ledger_step probe_to_pause(struct ledger_copier *copier, struct ledg
                               LEDGER_SLICE(job->claim.ledger));
 }
 
+static void tell_of_drop(struct ledger_copier *copier, const struct ledger_job *job) {
+    struct buf advice = {0};
+    if (job->claim.traces.drop_count == 0) return;
+    ledger_drop_explain(&advice, &job->claim);
+    ledger_link_note(copier->link, "the ledger %.*s was dropped, so its old ids can pay again. %s",
+                     LEDGER_SLICE(job->claim.ledger), buf_text(&advice));
+    buf_done(&advice);
+}
+
+static const struct ledger_traces *with_undo(struct ledger_copier *copier,
+                                             const struct ledger_job *job, bool awaits_undo) {
+    if (job->claim.traces.awaits_undo == awaits_undo) return NULL;
+    struct ledger_traces *traces = ledger_job_copy_traces(copier, job);
+    traces->awaits_undo = awaits_undo;
+    return traces;
+}
+
+/* Only a pause of a deleted ledger has looked for the entry. */
 static enum ledger_step claim_to_pause(struct ledger_copier *copier, struct ledger_job *job) {
+    if (ledger_step_begins(copier) && job->claim.has_entry) {
+        job->claimed_traces = with_undo(copier, job, true);
+        tell_of_drop(copier, job);
+    }
     struct ledger_marker marker = job->claim.found;
     if (marker.kind != LEDGER_MARKER_PAUSED)
         marker = ledger_job_first_marker(job, LEDGER_MARKER_PAUSING);
@@ -73,14 +95,29 @@ static enum ledger_step look_to_resume(struct ledger_copier *copier, struct ledg
 }
 
 static enum ledger_step check_to_resume(struct ledger_copier *copier, struct ledger_job *job) {
-    return ledger_step_check(
+    const enum ledger_step next = ledger_step_check(
         copier, job,
         "repair it with go-back or a restore, or open it as it is with --accept-damage");
+    if (next != LEDGER_STEP_NEXT || !job->claim.traces.awaits_undo) return next;
+    buf_printf(&copier->refusal,
+               "the ledger %.*s was paused as deleted, and nothing has come back since, so old ids "
+               "could pay again. ",
+               LEDGER_SLICE(job->claim.ledger));
+    if (job->claim.traces.drop_count > 0)
+        ledger_drop_explain(&copier->refusal, &job->claim);
+    else
+        buf_printf(&copier->refusal,
+                   "Go back to the last moment before the deletion, or restore that");
+    return ledger_step_refuse(copier, job, ". To open it as it is, give --accept-damage");
 }
 
 /* A resume claims nothing. It deletes the marker that it has judged. */
 static enum ledger_step open_to_resume(struct ledger_copier *copier, struct ledger_job *job) {
-    job->claim.version = job->judged_version;
+    if (ledger_step_begins(copier)) {
+        job->claim.version = job->judged_version;
+        job->opened_traces = with_undo(copier, job, false);
+        tell_of_drop(copier, job);
+    }
     return ledger_step_release(copier, job, LEDGER_MARKER_NONE);
 }
 
@@ -112,23 +149,59 @@ static enum ledger_step look_to_drop(struct ledger_copier *copier, struct ledger
 static enum ledger_step probe_to_drop(struct ledger_copier *copier, struct ledger_job *job) {
     bool has_rows;
     if (!probe(copier, job, &has_rows)) return LEDGER_STEP_WAIT;
-    return has_rows ? LEDGER_STEP_NEXT : LEDGER_STEP_CONFIRM;
+    if (has_rows) return LEDGER_STEP_NEXT;
+    tell_of_drop(copier, job);
+    return LEDGER_STEP_CONFIRM;
 }
 
+/* A half copy has booked nothing, and a half-dropped ledger has its trace already. */
+static bool leaves_trace(const struct ledger_job *job) {
+    const struct ledger_marker *found = &job->claim.found;
+    return found->kind != LEDGER_MARKER_DROP && !ledger_marker_is_of_new_copy(found);
+}
+
+/* Giving up a copy keeps an operator's pause, which may guard a deleted ledger's name. */
 static struct ledger_marker drop_marker(const struct ledger_job *job) {
-    if (job->claim.found.kind == LEDGER_MARKER_DROP) return job->claim.found;
-    return (struct ledger_marker){LEDGER_MARKER_DROP, .moment = job->fenced_at};
+    const struct ledger_marker *found = &job->claim.found;
+    if (found->kind == LEDGER_MARKER_DROP) return *found;
+    return (struct ledger_marker){
+        LEDGER_MARKER_DROP, .moment = ledger_marker_leaves_whole(found->kind) ? job->fenced_at : 0,
+        .stays_paused = ledger_marker_is_of_new_copy(found) && found->stays_paused};
 }
 
 static enum ledger_step claim_to_drop(struct ledger_copier *copier, struct ledger_job *job) {
     const struct ledger_marker marker =
-        job->is_committed ? drop_marker(job) : ledger_job_first_marker(job, LEDGER_MARKER_PAUSING);
+        leaves_trace(job) ? ledger_job_first_marker(job, LEDGER_MARKER_PAUSING) : drop_marker(job);
     return ledger_job_claim(job, marker, false) ? LEDGER_STEP_NEXT : LEDGER_STEP_WAIT;
 }
 
-/* Books that were not whole have got the drop's marker with the claim. */
+static void note_drop(struct ledger_copier *copier, struct ledger_job *job) {
+    struct ledger_traces *traces = ledger_job_copy_traces(copier, job);
+    copier->drop.moment = drop_marker(job).moment;
+    ledger_traces_add_drop(traces, copier->drop);
+    job->committed_traces = traces;
+}
+
+/* Books without a transfer have no id that could pay again. */
+static enum ledger_step tally(struct ledger_copier *copier, struct ledger_job *job) {
+    const struct range_row *row;
+    if (!leaves_trace(job)) return LEDGER_STEP_ERASE;
+    if (!ledger_catalog_is_on(copier->link->config.cluster_version)) return LEDGER_STEP_NEXT;
+    if (ledger_step_begins(copier)) {
+        ledger_step_open_rows(copier, job);
+        copier->drop = (struct ledger_drop){0};
+        copier->drops_transfers = false;
+    }
+    while (router_cursor_peek(&copier->cursor, &copier->link->pager, &row)) {
+        if (!row && copier->drops_transfers) note_drop(copier, job);
+        if (!row) return LEDGER_STEP_NEXT;
+        copier->drops_transfers |= ledger_drop_take(&copier->drop, &job->claim, row);
+        copier->cursor.taken++;
+    }
+    return LEDGER_STEP_WAIT;
+}
+
 static enum ledger_step commit_drop(struct ledger_copier *copier, struct ledger_job *job) {
-    if (job->is_committed) return LEDGER_STEP_NEXT;
     return ledger_job_commit(job, drop_marker(job)) ? LEDGER_STEP_NEXT : LEDGER_STEP_WAIT;
 }
 
@@ -142,7 +215,13 @@ static enum ledger_step erase(struct ledger_copier *copier, struct ledger_job *j
     return ledger_claim_erase(&job->claim, &copier->cursor) ? LEDGER_STEP_NEXT : LEDGER_STEP_WAIT;
 }
 
+/* The pause ends, and with it the wait for an undo. */
 static enum ledger_step end_drop(struct ledger_copier *copier, struct ledger_job *job) {
+    if (job->claim.written.stays_paused) return ledger_step_open(copier, job);
+    if (ledger_step_begins(copier)) {
+        if (job->committed_traces) job->claim.traces = *job->committed_traces;
+        job->opened_traces = with_undo(copier, job, false);
+    }
     return ledger_step_release(copier, job, LEDGER_MARKER_NONE);
 }
 
@@ -152,6 +231,7 @@ const struct ledger_plan_row ledger_plan_drop[] = {
     {LEDGER_STEP_LOOK_AGAIN, ledger_step_look_again},
     {LEDGER_STEP_CLAIM, claim_to_drop},
     {LEDGER_STEP_FENCE, ledger_step_fence},
+    {LEDGER_STEP_TALLY, tally, LEDGER_TO(ERASE)},
     {LEDGER_STEP_COMMIT, commit_drop},
     {LEDGER_STEP_ERASE, erase},
     {LEDGER_STEP_NEXT_DRAFT, ledger_step_next_draft},

@@ -26,8 +26,30 @@ static enum ledger_step refuse_books(struct ledger_copier *copier, const struct 
         LEDGER_SLICE(job->claim.ledger),
         copier->link->config.task == LEDGER_TASK_IMPORT
             ? "repair it with go-back or a restore. To replace it and lose its transfers here, "
-              "export it, and then drop it"
+              "export it, drop it, and import with --accept-damage"
             : "repair it with --missing-only, or choose another name with --into");
+}
+
+static bool is_source_proven(const struct ledger_copier *copier, const struct ledger_job *job) {
+    const struct ledger_marker *found = &job->claim.found;
+    return !copier->link->config.is_unproven ||
+           (found->kind == LEDGER_MARKER_GO_BACK && found->source == job->checksum);
+}
+
+static enum ledger_step refuse_stranger(struct ledger_copier *copier,
+                                        const struct ledger_job *job) {
+    return ledger_step_refuse(
+        copier, job,
+        "the saved rows share no transfer with the ledger %.*s, so they may be another cluster's, "
+        "and this one no longer retains their moment. Restore the ledger's prefix from a backup. "
+        "If the ledger is gone, and the file is certainly its own, `flotilla import` takes it",
+        LEDGER_SLICE(job->claim.ledger));
+}
+
+/* A deletion that is not undone calls for a verdict, and for a write that settles it. */
+static bool has_open_deletion(const struct ledger_copier *copier, const struct ledger_job *job) {
+    const struct ledger_traces *traces = &job->claim.traces;
+    return copier->link->config.may_repair && (traces->drop_count > 0 || traces->awaits_undo);
 }
 
 static enum ledger_step judge_books(struct ledger_copier *copier, struct ledger_job *job) {
@@ -40,9 +62,16 @@ static enum ledger_step judge_books(struct ledger_copier *copier, struct ledger_
     /* A copy that was stopped may have opened these books with the same consent. */
     const bool may_stay = is_sound || (config->accepts_damage && !config->may_repair);
     if (!goes_back && may_stay && config->left_out_count == 0 && survey->lacking_rows == 0 &&
-        job->claim.version == 0 && job->claim.found.kind <= LEDGER_MARKER_PAUSED)
+        job->claim.version == 0 && job->claim.found.kind <= LEDGER_MARKER_PAUSED &&
+        !has_open_deletion(copier, job))
         return leave_unchanged(copier, job);
     if (!config->may_repair) return refuse_books(copier, job);
+    if (!is_source_proven(copier, job) && survey->shared == 0 &&
+        !ledger_recall_knows_books(&copier->recall))
+        return refuse_stranger(copier, job);
+    ledger_recall_end(&copier->recall, &copier->walk, survey->lacking_rows == 0,
+                      !is_sound || survey->lacking_rows > 0 || survey->left_out > 0 ||
+                          job->is_committed);
     survey->has_other_history =
         !goes_back && survey->later_transfers > 0 && survey->lacking_transfers > 0 &&
         (is_sound || survey->shared == 0) && !job->is_committed && survey->has_accounts;
@@ -52,18 +81,22 @@ static enum ledger_step judge_books(struct ledger_copier *copier, struct ledger_
 static enum ledger_step survey_books(struct ledger_copier *copier, struct ledger_job *job) {
     struct ledger_pair pair;
     enum ledger_read read;
+    /* Going back does not ask whether the present books are sound, except after a drop. */
+    const bool asks_soundness =
+        copier->link->config.task != LEDGER_TASK_GO_BACK || job->claim.traces.drop_count > 0;
     if (ledger_step_begins(copier)) {
         ASSERT(!copier->survey.claim);
         copier->survey =
             (struct ledger_survey){&job->claim, job->claim.found.kind == LEDGER_MARKER_RESTORE};
         ledger_survey_begin(&copier->survey);
+        ledger_recall_begin(&copier->recall, &job->claim, job->is_committed);
         ledger_source_begin_walk(copier, job);
     }
     while ((read = ledger_walk_next(&copier->walk, &pair)) == LEDGER_READ_ROW) {
+        const uint64_t left_out = copier->survey.left_out;
         ledger_survey_take(&copier->survey, &pair);
-        /* Going back does not ask whether the present books are sound. */
-        if (pair.present && copier->link->config.task != LEDGER_TASK_GO_BACK)
-            ledger_proof_take(&copier->proof, pair.present);
+        ledger_recall_take(&copier->recall, &pair, copier->survey.left_out > left_out);
+        if (pair.present && asks_soundness) ledger_proof_take(&copier->proof, pair.present);
     }
     return read == LEDGER_READ_END ? judge_books(copier, job) : LEDGER_STEP_WAIT;
 }
@@ -94,9 +127,25 @@ static void rehearse_pair(struct ledger_copier *copier, const struct ledger_pair
         ledger_proof_take(&copier->proof, pair->present);
 }
 
+/* Leaving out an account reaches back to the moment, so another moment would mean more. */
+static bool leaves_out_account(const struct ledger_survey *survey) {
+    LEDGER_EACH(node, &survey->accounts) {
+        if (CONTAINER_OF(node, struct ledger_surveyed_account, node)->is_left_out) return true;
+    }
+    return false;
+}
+
 /* One flag consents to losses and to damage, so the refusal tells of both. */
 static void object_to_repair(struct ledger_copier *copier, const struct ledger_job *job) {
     struct buf reasons = {0};
+    if (is_source_proven(copier, job) && !leaves_out_account(&copier->survey))
+        copier->link->report.earlier_moment = ledger_recall_earlier_moment(&copier->recall);
+    ledger_recall_object(&copier->recall, &reasons);
+    if (!is_source_proven(copier, job) && copier->survey.lacking_rows > 0)
+        buf_printf(&reasons,
+                   "The saved rows have some that it lacks, and the cluster no longer retains "
+                   "their moment. Make sure that they were not saved from a copy of this cluster, "
+                   "or restore the ledger's prefix from a backup. ");
     ledger_survey_object(&copier->survey, &reasons);
     if (copier->proof.is_unsound)
         buf_printf(&reasons,
@@ -159,6 +208,7 @@ static enum ledger_step save(struct ledger_copier *copier, struct ledger_job *jo
         return LEDGER_STEP_WAIT;
     }
     ledger_survey_tell(&copier->survey);
+    ledger_source_conclude(copier, job);
     return LEDGER_STEP_NEXT;
 }
 

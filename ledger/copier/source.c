@@ -25,10 +25,12 @@ enum ledger_step ledger_source_refuse(struct ledger_copier *copier, struct ledge
 
 /* ---- judging ---- */
 
-/* A copy into an empty ledger, whose source is known. */
-static bool is_of_new_copy(const struct ledger_marker *marker) {
-    return marker->kind == LEDGER_MARKER_IMPORT || marker->kind == LEDGER_MARKER_LOAD ||
-           (marker->kind == LEDGER_MARKER_RESTORE && marker->source != 0);
+/* Only its own moment has all that a drop may have deleted so far. */
+static bool bars_repairs(const struct ledger_copier_config *config,
+                         const struct ledger_marker *found) {
+    if (found->kind == LEDGER_MARKER_DROP)
+        return found->moment == 0 || found->moment != config->moment;
+    return found->kind == LEDGER_MARKER_DISCARD;
 }
 
 enum ledger_step ledger_step_look_for_source(struct ledger_copier *copier, struct ledger_job *job) {
@@ -38,15 +40,29 @@ enum ledger_step ledger_step_look_for_source(struct ledger_copier *copier, struc
     if (!ledger_job_look(job)) return LEDGER_STEP_WAIT;
     if (found->kind == LEDGER_MARKER_RESTORE || found->kind == LEDGER_MARKER_REPAIR)
         copier->link->report.begun_moment = found->moment;
-    if (is_of_new_copy(found))
+    if (ledger_marker_is_of_new_copy(found))
         return goes_back ? ledger_step_refuse_marker(copier, job) : LEDGER_STEP_INSPECT;
     if (job->earlier == LEDGER_EARLIER_WRITTEN) return LEDGER_STEP_OVER;
     if (ledger_marker_leaves_whole(found->kind))
         return goes_back ? LEDGER_STEP_SURVEY : LEDGER_STEP_INSPECT;
-    if (found->kind == LEDGER_MARKER_DROP || found->kind == LEDGER_MARKER_DISCARD ||
-        !config->may_repair)
+    if (bars_repairs(config, found) || !config->may_repair)
         return ledger_step_refuse_marker(copier, job);
     return LEDGER_STEP_SURVEY;
+}
+
+void ledger_source_conclude(struct ledger_copier *copier, struct ledger_job *job) {
+    struct ledger_traces *committed = ledger_job_copy_traces(copier, job);
+    struct ledger_traces *opened = ledger_job_copy_traces(copier, job);
+    struct buf reasons = {0};
+    ledger_recall_conclude(&copier->recall, &copier->arena, committed, opened);
+    job->committed_traces = committed;
+    job->opened_traces = opened;
+    ledger_recall_object(&copier->recall, &reasons);
+    ASSERT(reasons.len == 0 || copier->link->config.accepts_damage);
+    if (reasons.len > 0)
+        ledger_link_note(copier->link, "ledger %.*s: --accept-damage consents to this. %.*s",
+                         LEDGER_SLICE(job->claim.ledger), (int)reasons.len - 1, buf_text(&reasons));
+    buf_done(&reasons);
 }
 
 /* ---- writing ---- */

@@ -76,6 +76,13 @@ bool ledger_job_look(struct ledger_job *job) {
     return true;
 }
 
+struct ledger_traces *ledger_job_copy_traces(struct ledger_copier *copier,
+                                             const struct ledger_job *job) {
+    struct ledger_traces *traces = arena_alloc(&copier->arena, sizeof(*traces));
+    *traces = job->claim.traces;
+    return traces;
+}
+
 enum ledger_step ledger_step_confirm(struct ledger_copier *copier, struct ledger_job *job) {
     if (!ledger_claim_confirm_open(&job->claim)) return LEDGER_STEP_WAIT;
     copier->link->report.unchanged++;
@@ -87,7 +94,7 @@ enum ledger_step ledger_step_confirm(struct ledger_copier *copier, struct ledger
 /* The first look may be too old for the claim's guard. */
 enum ledger_step ledger_step_look_again(struct ledger_copier *copier, struct ledger_job *job) {
     if (!ledger_claim_look(&job->claim)) return LEDGER_STEP_WAIT;
-    if (job->claim.found_version != job->judged_version)
+    if (job->claim.found_version != job->judged_version || job->claim.are_traces_changed)
         return ledger_step_refuse_as_changed(copier, job);
     return LEDGER_STEP_NEXT;
 }
@@ -107,7 +114,7 @@ struct ledger_marker ledger_job_first_marker(const struct ledger_job *job,
 }
 
 bool ledger_job_claim(struct ledger_job *job, struct ledger_marker marker, bool is_bare) {
-    if (!ledger_claim_take(&job->claim, marker, is_bare)) return false;
+    if (!ledger_claim_take(&job->claim, marker, is_bare, job->claimed_traces)) return false;
     job->is_committed = !ledger_marker_leaves_whole(marker.kind);
     return true;
 }
@@ -120,7 +127,7 @@ enum ledger_step ledger_step_fence(struct ledger_copier *copier, struct ledger_j
 }
 
 bool ledger_job_commit(struct ledger_job *job, struct ledger_marker marker) {
-    if (!ledger_claim_change(&job->claim, marker)) return false;
+    if (!ledger_claim_change(&job->claim, marker, job->committed_traces)) return false;
     job->is_committed = true;
     return true;
 }
@@ -168,7 +175,9 @@ enum ledger_step ledger_step_check(struct ledger_copier *copier, struct ledger_j
 
 enum ledger_step ledger_step_release(struct ledger_copier *copier, struct ledger_job *job,
                                      enum ledger_marker_kind kind) {
-    if (!ledger_claim_change(&job->claim, (struct ledger_marker){kind})) return LEDGER_STEP_WAIT;
+    ASSERT(!job->opened_traces || copier->refusal.len == 0);
+    if (!ledger_claim_change(&job->claim, (struct ledger_marker){kind}, job->opened_traces))
+        return LEDGER_STEP_WAIT;
     if (copier->refusal.len > 0) ledger_link_fail(copier->link, slice_from_buf(&copier->refusal));
     return LEDGER_STEP_OVER;
 }

@@ -9,6 +9,7 @@
 #include "ledger/copier/drafts.h"
 #include "ledger/copier/merge.h"
 #include "ledger/copier/proof.h"
+#include "ledger/copier/recall.h"
 
 enum ledger_step {
     /* ---- judging ---- */
@@ -26,6 +27,7 @@ enum ledger_step {
     LEDGER_STEP_CLAIM,      /* writes the run's first marker */
     LEDGER_STEP_FENCE,      /* stamps all terms, so that no call can write */
     LEDGER_STEP_STAMP_DRAFTS,
+    LEDGER_STEP_TALLY, /* counts the facts that a drop will delete */
     LEDGER_STEP_SAVE,
     LEDGER_STEP_COMMIT, /* writes a marker which says that the books are not whole */
     /* ---- changing the books ---- */
@@ -69,6 +71,8 @@ struct ledger_job {
     uint64_t checksum;       /* of the source; 0 until it has been read */
     uint64_t fenced_at;      /* no call has written since; 0: no fence has met an account */
     bool is_committed;       /* its marker says that the books are not whole */
+    /* What CLAIM, COMMIT and OPEN store in the catalog entry. NULL: nothing. */
+    const struct ledger_traces *claimed_traces, *committed_traces, *opened_traces;
 };
 
 /* The current ledger's catalog entry, as next_draft.c has read it last. */
@@ -100,10 +104,19 @@ struct ledger_copier {
     struct ledger_merge merge;
     struct ledger_proof proof;
     struct ledger_survey survey; /* from SURVEY to WRITE */
+    struct ledger_recall recall; /* from INSPECT or SURVEY to the verdict */
+    struct ledger_drop drop;     /* of TALLY */
+    bool drops_transfers;        /* likewise */
     struct ledger_drafts drafts; /* from FIND_DRAFTS on */
     struct ledger_copier_imports imports;
     const struct ledger_draft_account *next_draft;
 };
+
+/* A copy into an empty ledger, whose source is known. */
+static inline bool ledger_marker_is_of_new_copy(const struct ledger_marker *marker) {
+    return marker->kind == LEDGER_MARKER_IMPORT || marker->kind == LEDGER_MARKER_LOAD ||
+           (marker->kind == LEDGER_MARKER_RESTORE && marker->source != 0);
+}
 
 /* ---- steps.c: what all plans share ---- */
 
@@ -122,6 +135,9 @@ enum ledger_step ledger_step_refuse_as_changed(struct ledger_copier *copier,
                                                const struct ledger_job *job);
 void ledger_step_tell_damage(struct ledger_copier *copier, const struct ledger_job *job);
 bool ledger_job_was_paused(const struct ledger_job *job); /* by an operator, when it was found */
+/* A copy of the traces that it has found, for the job to change and store. */
+struct ledger_traces *ledger_job_copy_traces(struct ledger_copier *copier,
+                                             const struct ledger_job *job);
 
 /* Parts of steps. They are polled, as in link.h. */
 bool ledger_job_look(struct ledger_job *job);
@@ -153,6 +169,8 @@ void ledger_source_begin_walk(struct ledger_copier *copier, const struct ledger_
 /* After each walk. NULL: nothing is wrong. */
 const char *ledger_source_fault(const struct ledger_copier *copier, struct ledger_job *job);
 enum ledger_step ledger_source_refuse(struct ledger_copier *copier, struct ledger_job *job);
+/* Sets the job's traces after the last walk, and tells what the operator has consented to. */
+void ledger_source_conclude(struct ledger_copier *copier, struct ledger_job *job);
 ledger_copier_step_fn ledger_step_look_for_source, ledger_step_write, ledger_step_check_written;
 
 #endif

@@ -151,6 +151,16 @@ struct ledger_terms ledger_survey_terms(const struct ledger_survey *survey,
 
 /* ---- losses.c ---- */
 
+/* The first few ids of a list. A zeroed one is empty. */
+struct ledger_names {
+    struct buf text;
+    uint64_t count;
+};
+
+void ledger_names_add(struct ledger_names *names, struct slice id);
+/* Appends "LOSS: NAMES. ADVICE. ", unless the list is empty. It is empty afterwards. */
+void ledger_names_object_take(struct buf *out, const char *loss, struct ledger_names *names,
+                              const char *advice);
 /* Appends a sentence, if something that shall be left out does not exist. */
 void ledger_survey_find_mistake(const struct ledger_survey *survey, bool is_continued,
                                 struct buf *out);

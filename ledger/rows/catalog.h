@@ -34,6 +34,7 @@
  * below 16 are for drops and repairs, those below 32 for imports, and the rest for others. */
 enum ledger_catalog_tag {
     LEDGER_CATALOG_TAG_MIN = 1,
+    LEDGER_CATALOG_TRACES = 1,   /* traces.h */
     LEDGER_CATALOG_IMPORTS = 16, /* imports.h */
     LEDGER_CATALOG_TAG_MAX = 255,
 };

@@ -95,6 +95,13 @@ static void explain_tear(struct buf *out, struct slice ledger, enum ledger_marke
                len, name, len, name);
 }
 
+static void explain_giving_up(struct buf *out, struct slice ledger) {
+    buf_printf(out,
+               ". If that source is gone, `flotilla ledger drop %.*s` deletes the half copy, which "
+               "has booked nothing; then copy again",
+               (int)ledger.len, (const char *)ledger.data);
+}
+
 void ledger_marker_explain(struct buf *out, struct slice ledger,
                            const struct ledger_marker *marker) {
     const int len = (int)ledger.len;
@@ -117,6 +124,7 @@ void ledger_marker_explain(struct buf *out, struct slice ledger,
         break;
     case LEDGER_MARKER_IMPORT:
         buf_printf(out, "is half copied; if its import has stopped, import the same file again");
+        explain_giving_up(out, ledger);
         break;
     case LEDGER_MARKER_LOAD:
         buf_printf(out,
@@ -130,11 +138,16 @@ void ledger_marker_explain(struct buf *out, struct slice ledger,
         buf_printf(out, "is half %s; if its restore has stopped, repeat that with --missing-only",
                    marker->kind == LEDGER_MARKER_REPAIR ? "repaired" : "copied");
         if (marker->moment > 0) buf_printf(out, " --at %" PRIu64, marker->moment);
+        if (marker->kind == LEDGER_MARKER_RESTORE && marker->source != 0)
+            explain_giving_up(out, ledger);
+        else
+            buf_printf(out, ". Another sound moment finishes it too");
         break;
     case LEDGER_MARKER_GO_BACK:
         buf_printf(out,
                    "is half repaired; if its go-back has stopped, repeat that with --to %" PRIu64,
                    marker->moment);
+        buf_printf(out, ". Another sound moment, or a restore, finishes it too");
         break;
     case LEDGER_MARKER_DISCARD:
         buf_printf(out,
@@ -145,6 +158,11 @@ void ledger_marker_explain(struct buf *out, struct slice ledger,
     case LEDGER_MARKER_DROP:
         buf_printf(out, "is half dropped; `flotilla ledger drop %.*s --yes` deletes the rest", len,
                    name);
+        if (marker->moment > 0)
+            buf_printf(out,
+                       ". To undo the drop, run `flotilla ledger go-back %.*s --to %" PRIu64
+                       " --save DIRECTORY`, or restore that moment with --missing-only",
+                       len, name, marker->moment);
         break;
     default:
         buf_printf(out, "is closed by a raw write or a later release; if its books are sound,");

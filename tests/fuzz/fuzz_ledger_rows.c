@@ -7,6 +7,7 @@
 #include "ledger/rows/imports.h"
 #include "ledger/rows/marker.h"
 #include "ledger/rows/rows.h"
+#include "ledger/rows/traces.h"
 #include "txn/reserved.h"
 
 static void try_imports(struct arena *arena, struct slice bytes) {
@@ -95,6 +96,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct ledger_marker again = ledger_marker_decode(ledger_marker_encode(&arena, &marker));
     ASSERT(again.kind == marker.kind && again.source == marker.source &&
            again.moment == marker.moment);
+    struct ledger_traces traces;
+    if (ledger_traces_decode(&arena, bytes, &traces))
+        ASSERT(slice_equal(ledger_traces_encode(&arena, &traces), bytes));
     try_catalog(&arena, bytes);
     try_imports(&arena, bytes);
     try_record(&arena, bytes);

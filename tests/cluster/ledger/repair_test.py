@@ -205,6 +205,23 @@ class Repairs(unittest.TestCase):
         self.assertNotIn("unknown whether", error)
         self.ledger("resume", "gone")
 
+    def test_going_back_takes_no_file_of_other_books(self) -> None:
+        self.filled("mine")
+        self.filled("theirs")
+        folder = pathlib.Path(self.servers.path("mixed"))
+        moment = prove(self.servers, "mine")["version"]
+        go_back = "--to", moment, "--save", folder
+        for _ in range(2):
+            self.ledger("go-back", "theirs", *go_back)
+        # Another cluster's ledger of the same name, as a whole export.
+        with cluster.Cluster(nodes=1, ranges=1) as other, flotilla.Client(
+                other.router_address, timeout=60) as db:
+            fill(db.ledger("mine"))
+            command(other, "export", "--prefix", "@ledger:mine/", "--to",
+                    folder / f"mine-{moment}.jsonl")
+        self.assertIn("another --save",
+                      self.ledger("go-back", "mine", *go_back, "--accept-damage", code=1))
+
     def test_declines_alone_are_no_sound_ledger(self) -> None:
         self.filled("emptied")
         self.db.write(*(flotilla.delete(row.key) for row in self.db.scan(prefix_of("emptied"))

@@ -1,0 +1,106 @@
+#include "ledger/rows/traces.h"
+
+#include "base/assert.h"
+#include "base/codec.h"
+
+#define HEAD_BYTES 10U
+#define FACT_BYTES 16U
+#define DROP_BYTES (16U + FACT_BYTES)
+
+_Static_assert(HEAD_BYTES + LEDGER_DROPS_MAX * DROP_BYTES + LEDGER_LEFT_OUT_MAX * FACT_BYTES <=
+                   LEDGER_CATALOG_BYTES_MAX / 8 * 5,
+               "the traces leave room for other fields");
+
+int ledger_fact_name_compare(const void *left, const void *right) {
+    const struct ledger_fact_name *a = left;
+    const struct ledger_fact_name *b = right;
+    if (a->key != b->key) return a->key < b->key ? -1 : 1;
+    if (a->version != b->version) return a->version < b->version ? -1 : 1;
+    return 0;
+}
+
+static void encode_fact(struct buf *out, struct ledger_fact_name fact) {
+    encode_u64(out, fact.key);
+    encode_u64(out, fact.version);
+}
+
+static struct ledger_fact_name decode_fact(struct decoder *in) {
+    const uint64_t key = decode_u64(in);
+    return (struct ledger_fact_name){key, decode_u64(in)};
+}
+
+static bool are_none(const struct ledger_traces *traces) {
+    return !traces->awaits_undo && traces->horizon == 0 && traces->drop_count == 0 &&
+           traces->left_out_count == 0;
+}
+
+struct slice ledger_traces_encode(struct arena *arena, const struct ledger_traces *traces) {
+    struct buf out = {0};
+    ASSERT(traces->drop_count <= LEDGER_DROPS_MAX && traces->left_out_count <= LEDGER_LEFT_OUT_MAX);
+    if (are_none(traces)) return SLICE_EMPTY;
+    encode_u8(&out, traces->awaits_undo);
+    encode_u64(&out, traces->horizon);
+    encode_u8(&out, (uint8_t)traces->drop_count);
+    for (uint32_t i = 0; i < traces->drop_count; i++) {
+        encode_u64(&out, traces->drops[i].moment);
+        encode_u64(&out, traces->drops[i].facts);
+        encode_fact(&out, traces->drops[i].newest);
+    }
+    for (uint32_t i = 0; i < traces->left_out_count; i++)
+        encode_fact(&out, traces->left_out[i]);
+    const struct slice field = arena_copy(arena, slice_from_buf(&out));
+    buf_done(&out);
+    return field;
+}
+
+static bool decode_left_out(struct arena *arena, struct decoder *in, struct ledger_traces *traces) {
+    const size_t count = decoder_left(in) / FACT_BYTES;
+    if (count > LEDGER_LEFT_OUT_MAX) return false;
+    struct ledger_fact_name *facts = ARENA_NEW_ARRAY(arena, struct ledger_fact_name, count + 1);
+    for (size_t i = 0; i < count; i++) {
+        facts[i] = decode_fact(in);
+        if (i > 0 && ledger_fact_name_compare(&facts[i - 1], &facts[i]) >= 0) return false;
+    }
+    traces->left_out_count = (uint32_t)count;
+    traces->left_out = facts;
+    return decoder_finished(in);
+}
+
+bool ledger_traces_decode(struct arena *arena, struct slice field,
+                          struct ledger_traces *ret_traces) {
+    struct ledger_traces traces = {0};
+    struct decoder in = decoder_make(field);
+    if (field.len == 0) {
+        *ret_traces = traces;
+        return true;
+    }
+    const uint8_t awaits_undo = decode_u8(&in);
+    traces.awaits_undo = awaits_undo == 1;
+    traces.horizon = decode_u64(&in);
+    traces.drop_count = decode_u8(&in);
+    if (awaits_undo > 1 || traces.drop_count > LEDGER_DROPS_MAX) return false;
+    for (uint32_t i = 0; i < traces.drop_count; i++) {
+        traces.drops[i].moment = decode_u64(&in);
+        traces.drops[i].facts = decode_u64(&in);
+        traces.drops[i].newest = decode_fact(&in);
+    }
+    if (!decode_left_out(arena, &in, &traces) || are_none(&traces)) return false;
+    *ret_traces = traces;
+    return true;
+}
+
+struct ledger_traces ledger_traces_of(struct arena *arena,
+                                      const struct ledger_catalog_entry *entry) {
+    struct ledger_traces traces;
+    if (ledger_traces_decode(arena, ledger_catalog_field(entry, LEDGER_CATALOG_TRACES), &traces))
+        return traces;
+    return (struct ledger_traces){.horizon = entry->version};
+}
+
+void ledger_traces_add_drop(struct ledger_traces *traces, struct ledger_drop drop) {
+    if (traces->drop_count == LEDGER_DROPS_MAX) {
+        traces->drop_count--;
+        memmove(traces->drops, traces->drops + 1, traces->drop_count * sizeof(drop));
+    }
+    traces->drops[traces->drop_count++] = drop;
+}
