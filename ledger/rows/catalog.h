@@ -28,7 +28,7 @@
 #include "txn/command.h"
 
 #define LEDGER_CATALOG_CLUSTER_VERSION 10U
-#define LEDGER_CATALOG_BYTES_MAX 16384U /* of the value */
+#define LEDGER_CATALOG_BYTES_MAX 24576U /* of the value */
 
 /* Never renumbered. Each tag's comment lays out its bytes, or names the header that does. Tags
  * below 16 are for drops and repairs, those below 32 for imports, and the rest for others. */

@@ -2,14 +2,18 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "ledger/rows/imports.h"
 
 #define HEAD_BYTES 10U
 #define FACT_BYTES 16U
 #define DROP_BYTES (16U + FACT_BYTES)
 
-_Static_assert(HEAD_BYTES + LEDGER_DROPS_MAX * DROP_BYTES + LEDGER_LEFT_OUT_MAX * FACT_BYTES <=
-                   LEDGER_CATALOG_BYTES_MAX / 8 * 5,
-               "the traces leave room for other fields");
+#define FIELD_BYTES_MAX \
+    (HEAD_BYTES + LEDGER_DROPS_MAX * DROP_BYTES + LEDGER_LEFT_OUT_MAX * FACT_BYTES)
+#define SPARE_BYTES 1024U /* for tags, lengths and small fields */
+
+_Static_assert(FIELD_BYTES_MAX + LEDGER_IMPORTS_BYTES_MAX + SPARE_BYTES <= LEDGER_CATALOG_BYTES_MAX,
+               "unfinished imports cannot keep a drop or a repair from leaving its trace");
 
 int ledger_fact_name_compare(const void *left, const void *right) {
     const struct ledger_fact_name *a = left;

@@ -73,7 +73,7 @@ Test(ledger_catalog, setting_a_field_keeps_all_others) {
 }
 
 Test(ledger_catalog, an_entry_is_bounded) {
-    static const uint8_t zeros[LEDGER_CATALOG_BYTES_MAX - 4];
+    static const uint8_t zeros[LEDGER_CATALOG_BYTES_MAX - 5];
     struct ledger_catalog_entry entry = {0};
     cr_assert(ledger_catalog_set(&arena, &entry, 1, slice_make(zeros, sizeof(zeros))));
     cr_assert_not(ledger_catalog_set(&arena, &entry, 2, SLICE_LITERAL("x")));
