@@ -34,7 +34,8 @@ static bool take_entry(struct ledger_call *call, const struct range_row *row,
         return false;
     }
     if (draft == 0 || draft == ret_imports->draft) return true;
-    ledger_call_refuse(call, LEDGER_INVALID, "a discard or a drop has ended this import's draft");
+    ledger_call_refuse(call, LEDGER_INVALID,
+                       "a discard, a drop or a repair has ended this import's draft");
     return false;
 }
 

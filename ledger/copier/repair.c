@@ -243,6 +243,7 @@ const struct ledger_plan_row ledger_plan_repair[] = {
     {LEDGER_STEP_REHEARSE, rehearse, LEDGER_TO(OPEN)},
     {LEDGER_STEP_SAVE, save, LEDGER_TO(OPEN)},
     {LEDGER_STEP_COMMIT, commit_repair},
+    {LEDGER_STEP_NEXT_DRAFT, ledger_step_next_draft},
     {LEDGER_STEP_WRITE, ledger_step_write},
     {LEDGER_STEP_CHECK, ledger_step_check_written},
     {LEDGER_STEP_OPEN, ledger_step_open, LEDGER_TO(OVER)},
