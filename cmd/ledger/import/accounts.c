@@ -134,18 +134,26 @@ int import_look_up_accounts(struct import_job *job) {
 }
 
 int import_look_up_accounts_again(struct import_job *job) {
-    struct ledger_terms *assumed = memory_alloc((job->account_count + 1) * sizeof(*assumed));
+    struct {
+        struct ledger_terms terms;
+        bool exists;
+    } *assumed = memory_alloc((job->account_count + 1) * sizeof(*assumed));
     for (size_t i = 0; i < job->account_count; i++) {
-        assumed[i] = job->accounts[i]->terms;
+        assumed[i].terms = job->accounts[i]->terms;
+        assumed[i].exists = job->accounts[i]->exists;
+        job->accounts[i]->exists = false;
         job->accounts[i]->posted = job->accounts[i]->turnover = 0;
     }
     int exit_code = import_look_up_accounts(job);
     for (size_t i = 0; i < job->account_count && exit_code == CMD_OK; i++) {
-        if (ledger_same_currency(&assumed[i], &job->accounts[i]->terms)) continue;
+        const struct import_account *account = job->accounts[i];
+        const bool is_gone = assumed[i].exists && !account->exists;
+        if (!is_gone && ledger_same_currency(&assumed[i].terms, &account->terms)) continue;
         common_complain_text(job->session->command,
-                             "another command has opened account %.*s meanwhile, with another "
-                             "currency or other decimals",
-                             IMPORT_TEXT(job->accounts[i]->node.key));
+                             "another command has %s account %.*s meanwhile, %s",
+                             is_gone ? "deleted" : "opened", IMPORT_TEXT(account->node.key),
+                             is_gone ? "so nothing was written; run this one again"
+                                     : "with another currency or other decimals");
         exit_code = CMD_FAILED;
     }
     memory_free(assumed);

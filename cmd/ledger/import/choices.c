@@ -1,5 +1,7 @@
 #include "cmd/ledger/import/choices.h"
 
+#include <strings.h>
+
 #include "cmd/ledger/decimal.h"
 
 #define VALUES_MAX 12U
@@ -35,11 +37,17 @@ void import_choices_add(struct import_job *job, struct import_clue clue, const c
 
 /* ---- sums ---- */
 
+/* As for --only. */
+static bool is_same_value(struct slice a, struct slice b) {
+    return a.len == b.len &&
+           (a.len == 0 || strncasecmp((const char *)a.data, (const char *)b.data, a.len) == 0);
+}
+
 /* NULL: there are too many. */
 static struct group *group_of(struct import_job *job, struct import_choice *choice,
                               struct slice value) {
     for (size_t i = 0; i < choice->group_count; i++)
-        if (slice_equal(choice->groups[i].value, value)) return &choice->groups[i];
+        if (is_same_value(choice->groups[i].value, value)) return &choice->groups[i];
     choice->has_more |= choice->group_count == VALUES_MAX;
     if (choice->has_more) return NULL;
     struct group *group = &choice->groups[choice->group_count++];
@@ -130,8 +138,9 @@ static void refuse(struct import_job *job, const struct import_choice *choice, b
                       IMPORT_TEXT(choice->clue.value), choice->why,
                       job->account ? ", and give the bank's balance as --closing-balance" : "");
     if (!has_balances || !choice->account) return;
-    common_complain_text(job->session->command, "the closing balance of account %.*s would be",
-                         IMPORT_TEXT(choice->account->node.key));
+    common_complain_text(job->session->command, "the closing balance of account %.*s%s would be",
+                         IMPORT_TEXT(choice->account->node.key),
+                         job->is_one_of_several ? ", without the other files," : "");
     if (choice->has_more)
         show_extremes(job, choice);
     else

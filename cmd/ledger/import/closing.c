@@ -28,11 +28,15 @@ static bool fits_last_row(const struct import_job *job) {
 }
 
 /* A file that is repeated may be older than the account's last one. */
-static int look_up_at_end(const struct import_job *file, txn_amount *ret_balance) {
-    const struct ledger_reply *reply =
-        ledger_ask(file->session,
-                   (struct ledger_request){LEDGER_GET_ACCOUNT, .id = file->account->node.key,
-                                           .until = (file->last_ms + 1) << MVCC_TS_COUNTER_BITS});
+static uint64_t end_of(const struct import_job *file) {
+    return (file->last_ms + 1) << MVCC_TS_COUNTER_BITS;
+}
+
+/* An `until` of 0 is now. */
+static int look_up(const struct import_job *file, uint64_t until, txn_amount *ret_balance) {
+    const struct ledger_reply *reply = ledger_ask(
+        file->session,
+        (struct ledger_request){LEDGER_GET_ACCOUNT, .id = file->account->node.key, .until = until});
     if (reply->result != LEDGER_DONE) return ledger_complain(file->session, reply);
     *ret_balance =
         ledger_posted(reply->accounts->balances.available, reply->accounts->balances.held);
@@ -47,7 +51,7 @@ static int check_stated(const struct import_job *file) {
     const bool is_amount =
         ledger_decimal_parse(file->closing_balance, decimals, &stated) == LEDGER_DECIMAL_OK;
     if (is_amount && stated != closing && file->new_count == 0 && account->exists) {
-        const int exit_code = look_up_at_end(file, &closing);
+        const int exit_code = look_up(file, end_of(file), &closing);
         if (exit_code != CMD_OK) return exit_code;
     }
     if (is_amount && stated == closing) return CMD_OK;
@@ -70,6 +74,39 @@ static int check_stated(const struct import_job *file) {
 int import_check_closing(const struct import_job *file) {
     if (!fits_last_row(file)) return CMD_FAILED;
     return file->closing_balance.len > 0 ? check_stated(file) : CMD_OK;
+}
+
+static int confirm_stated(const struct import_job *file, txn_amount expected) {
+    const uint8_t decimals = file->account->terms.decimals;
+    txn_amount stated, closing = 0;
+    struct buf text = {0};
+    int exit_code = look_up(file, 0, &closing);
+    if (exit_code != CMD_OK || closing == expected) return exit_code;
+    exit_code = look_up(file, end_of(file), &closing);
+    if (exit_code != CMD_OK) return exit_code;
+    if (ledger_decimal_parse(file->closing_balance, decimals, &stated) == LEDGER_DECIMAL_OK &&
+        stated == closing)
+        return CMD_OK;
+    ledger_decimal_append(&text, closing, decimals);
+    common_complain_text(file->session->command,
+                         "%s is booked, but another import has changed account %.*s meanwhile, so "
+                         "it ends at %s and not at --closing-balance; look at its statement "
+                         "before you seal it",
+                         file->name, IMPORT_TEXT(file->account->node.key), buf_text(&text));
+    buf_done(&text);
+    return CMD_FAILED;
+}
+
+int import_confirm_closings(struct import_job *job) {
+    int exit_code = CMD_OK;
+    if (job->new_count == 0) return CMD_OK;
+    for (size_t i = 0; i < (job->files ? job->file_count : 1) && exit_code == CMD_OK; i++) {
+        const struct import_job *file = job->files ? job->files[i] : job;
+        if (file->closing_balance.len > 0)
+            exit_code =
+                confirm_stated(file, import_job_account(job, file->account->node.key)->posted);
+    }
+    return exit_code;
 }
 
 static bool is_checked(const struct import_job *file) {

@@ -1,5 +1,6 @@
 #include "cmd/ledger/import/clues.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 
 #include "base/memory.h"
@@ -119,10 +120,12 @@ static bool is_in_doubt(enum import_topic topic, struct slice value) {
            (is_unsettled(topic, value) || (is_status && !import_words_say_settled(value)));
 }
 
-/* One whole word, unlike "New York", and longer than a state's code. */
+/* One whole word, unlike "New York" or "NewYork", and longer than a state's code. */
 static bool is_no_place(struct slice value) {
     for (size_t i = 0; i < value.len; i++)
-        if (!scan_is_letter(value.data[i])) return false;
+        if (!scan_is_letter(value.data[i]) ||
+            (i > 0 && islower(value.data[i - 1]) && isupper(value.data[i])))
+            return false;
     return value.len > 2 && import_words_doubt_settlement(value);
 }
 

@@ -312,6 +312,10 @@ static int judge(struct import_job *job) {
 
 static int write_all(const struct options *options, struct import_job *job) {
     int exit_code = import_book_transfers(job);
+    if (exit_code == CMD_OK) {
+        exit_code = import_confirm_closings(job);
+        if (exit_code == CMD_FAILED) return exit_code; /* a repeat would not help */
+    }
     if (exit_code == CMD_OK && options->seal) exit_code = import_seal_accounts(job);
     if (exit_code == CMD_OK) return CMD_OK;
     common_complain_text(job->session->command,

@@ -195,6 +195,8 @@ int import_warn_of_restating(struct import_job *job); /* likewise */
 
 /* Whether its account ends as its last row and --closing-balance say. */
 int import_check_closing(const struct import_job *file);
+/* After the writes, of all its files: another import may have booked since the look-up. */
+int import_confirm_closings(struct import_job *job);
 bool import_has_checked_balances(const struct import_job *job); /* of all its files */
 
 /* ---- report.c ---- */

@@ -146,7 +146,7 @@ static int await_end(struct import_job *job, const struct ledger_import_trace *o
         *waited_us += LOOK_US;
         const int exit_code = ask_for_imports(job, &now);
         if (exit_code != CMD_OK) return exit_code;
-    } while (stands(&now, obstacle));
+    } while (now.draft == job->draft && stands(&now, obstacle));
     return CMD_OK;
 }
 

@@ -214,13 +214,15 @@ class Styles(unittest.TestCase):
         for text, expected in [
                 (rows("Status", "Completed", "Pending", "\"Won't, say\""), {65, 95, 70, 100}),
                 (rows("Info", "Booked", "Pending", ""), {65, 95}),
+                (rows("Status", "Completed", "Pending", "PENDING"), {65, 100}),
                 (rows("State", "Approved", "Reversed", "Approved"), {65, 95, -30})]:
             choices = self.choices(text)
             self.assertEqual(set(choices), {f"{closing}.00" for closing in expected})
             for closing, flags in choices.items():
                 self.load(text, *GIRO, *flags, "--dry-run", "--unmarked=credit",
                           f"--closing-balance={closing}")
-        self.assertEqual(self.closing(rows("State", "New York", "NO", "Ohio"), *GIRO)["giro"], 6500)
+        for state in "New York", "NewYork":
+            self.assertEqual(self.closing(rows("State", state, "NO", "Ohio"), *GIRO)["giro"], 6500)
         many = "Date,Amount,Status\n2024-03-01,50.00,Paid\n" + "".join(
             f"2024-03-02,1.00,S{number}\n" for number in range(20))
         self.assertRegex(self.refusal(many, *GIRO, "--unmarked=credit"),

@@ -6,7 +6,9 @@
 import concurrent.futures
 import datetime
 import json
+import os
 import pathlib
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -32,11 +34,14 @@ class Relay(grpc.GenericRpcHandler):  # type: ignore[misc]
         self.channel = channel
         self.batches_left = 0
         self.kept: list[bytes] = []
+        self.before_trace: list[Any] = []  # each is called once
 
     def service(self, details: Any) -> Any:
         def serve(encoded: bytes, context: Any) -> Any:
             if details.method == IMPORT:
                 request = pb.ImportTransfersRequest.FromString(encoded)
+                if request.begins and self.before_trace:
+                    self.before_trace.pop()()
                 if request.transfers and not request.dry_run:
                     self.batches_left -= 1
                     if self.batches_left < 0:
@@ -101,6 +106,21 @@ class Unfinished(unittest.TestCase):
                                        "60000", "--router", self.relay_address])
         self.assertEqual(found, 5, error)
 
+    def start(self, until: str, command: str, *words: str, stdin: int | None = None) -> Any:
+        """Returns once the command has said that."""
+        process = self.enterContext(subprocess.Popen(
+            [cluster.BIN, "ledger", command, self.name, *words, "--timeout-ms", "60000",
+             "--router", self.servers.router_address], stdin=stdin, stderr=subprocess.PIPE,
+            env=cluster.environment()))
+        self.addCleanup(process.kill)
+        assert process.stderr
+        said = b""
+        while until.encode() not in said:
+            more = os.read(process.stderr.fileno(), 4096)
+            self.assertTrue(more, said)
+            said += more
+        return process
+
     def send(self, encoded: bytes) -> Any:
         try:
             self.channel.unary_unary(IMPORT)(encoded, timeout=60)
@@ -144,6 +164,44 @@ class Unfinished(unittest.TestCase):
                 self.assertEqual(self.send(self.relay.kept[-1]), grpc.StatusCode.INVALID_ARGUMENT)
                 self.ledger("seal", "giro", "world")
                 self.assertEqual(self.giro(), ROWS * 100)
+
+    def test_a_discard_keeps_the_trace_of_an_import_that_it_has_not_seen(self) -> None:
+        self.ledger("import", self.file(2022), *CARD)
+        keyboard, terminal = os.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        discard = self.start("Proceed?", "discard", "card", stdin=terminal)
+        self.stop_import(self.file(2023))
+        os.write(keyboard, b"y\n")
+        self.assertEqual(discard.wait(), 0)
+        self.refusal("seal", "giro")
+
+    def test_an_import_that_waits_notices_a_discard_of_its_accounts(self) -> None:
+        self.stop_import(self.file(2023))
+        waiting = self.start("waiting for another", "import", self.file(2024), *GIRO)
+        self.ledger("discard", "--yes")
+        self.assertIn(b"has deleted account", waiting.communicate()[1])
+        self.ledger("import", self.file(2023, 1), *GIRO, "--seal")  # it has left no trace
+
+    def test_an_import_does_not_go_on_after_a_repair(self) -> None:
+        self.ledger("import", self.file(2022), *GIRO)
+        moment = json.loads(self.ledger("check", "--json").splitlines()[0])["version"]
+        self.stop_import(self.file(2023))
+        self.ledger("go-back", "--to", str(moment), "--save", str(self.directory / "saved"))
+        self.assertEqual(self.send(self.relay.kept[0]), grpc.StatusCode.INVALID_ARGUMENT)
+        self.refusal("seal", "giro")
+        self.ledger("import", self.file(2023), *GIRO, "--seal")
+        self.assertEqual(self.giro(), 2 * ROWS * 100)
+
+    def test_a_balance_that_another_import_has_changed_is_not_sealed(self) -> None:
+        self.relay.batches_left = ROWS
+        self.relay.before_trace.append(lambda: self.ledger("import", self.file(2022, 1), *GIRO))
+        found, _, error = cluster.run(["ledger", "import", self.name, self.file(2023, 2), *GIRO,
+                                       "--closing-balance=2.00", "--seal", "--timeout-ms", "60000",
+                                       "--router", self.relay_address])
+        self.assertEqual(found, 1, error)
+        self.assertIn("ends at 3.00", error)
+        self.ledger("discard", "giro", "--yes")
 
     def test_an_import_that_cannot_be_deleted_is_given_up_by_name(self) -> None:
         self.ledger("import", self.file(2022), *GIRO[:-1], "old-world")
