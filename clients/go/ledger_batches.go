@@ -61,8 +61,9 @@ func batchParts(a *attempts, transfers []*kv.NewTransfer) (parts [][]*kv.NewTran
 func (l *Ledger) sendPart(ctx context.Context, part []*kv.NewTransfer) ([]TransferOutcome, error) {
 	a := l.client.changing(ctx)
 	a.same = sameIDs
-	request := &kv.TransferBatchRequest{Ledger: l.name, Transfers: part}
-	answer, err := callLedger[kv.TransferBatchResponse](a, "TransferBatch", request)
+	request := &kv.TransferBatchRequest{Ledger: l.name, Transfers: part, WithUnknown: true}
+	plain := &kv.TransferBatchRequest{Ledger: l.name, Transfers: part} // for servers up to 0.6.0
+	answer, err := callOrFallBack[kv.TransferBatchResponse](a, "TransferBatch", request, plain)
 	if err != nil {
 		return nil, err
 	}

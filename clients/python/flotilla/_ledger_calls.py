@@ -14,6 +14,7 @@ from .v1 import ledger_pb2 as pb
 
 SERVICE = "/flotilla.v1.Ledger/"
 BATCH_CALLS_MAX = 2  # at a time, so that the server has work while an answer travels and is read
+WITH_UNKNOWN = pb.TransferBatchRequest(with_unknown=True).SerializeToString()  # 0.6.0 refuses it
 UPGRADE = "; ledgers need a later release than 0.4.0, so upgrade the cluster"
 LATER_METHODS = "ListChanges", "ListTransfers", "TrialBalance"
 UPGRADE_FOR_LATER = "; this call needs a later release than 0.5.0, so upgrade the cluster"
@@ -95,7 +96,8 @@ async def batch(session: Session, requests: list[tuple[bytes, list[str]]],
         for index, (request, ids) in waiting:
             try:
                 attempts = session.writing(timeout)
-                answer = await call(session, "TransferBatch", request, attempts)
+                answer = await call(session, "TransferBatch", request + WITH_UNKNOWN, attempts,
+                                    fallback=request)
                 answered[index] = outcomes_of(ids, pb.TransferBatchResponse.FromString(answer),
                                               attempts.in_doubt)
             except Error as error:

@@ -22,10 +22,10 @@ struct call {
     struct ledger_client *client;
     const struct ledger_method *method;
     uint32_t transfer_count;
-    bool changes;          /* see ledger_request_changes */
-    struct buf problem;    /* why it cannot be sent; empty: it can */
-    struct buf without_id; /* the request to fall back on; empty: there is none */
-    bool in_doubt;         /* from before it fell back */
+    bool changes;        /* see ledger_request_changes */
+    struct buf problem;  /* why it cannot be sent; empty: it can */
+    struct buf fallback; /* the request without what older servers refuse; empty: none */
+    bool in_doubt;       /* from before it fell back */
     uint64_t deadline_us;
     ledger_done_fn *done;
     void *ctx;
@@ -123,7 +123,7 @@ static void finish(struct call *call, const struct rpc_unary_outcome *outcome) {
         fail(client, result_of(outcome), &outcome->status, outcome->in_doubt);
     call->done(call->ctx, &client->reply);
     buf_done(&call->problem);
-    buf_done(&call->without_id);
+    buf_done(&call->fallback);
     memory_free(call);
 }
 
@@ -131,14 +131,14 @@ static void on_done(void *ctx, const struct rpc_unary_outcome *given) {
     struct call *call = ctx;
     struct rpc_unary_outcome outcome = *given;
     outcome.in_doubt |= call->in_doubt;
-    if (call->without_id.len == 0 || outcome.status.code != RPC_INVALID_ARGUMENT ||
+    if (call->fallback.len == 0 || outcome.status.code != RPC_INVALID_ARGUMENT ||
         outcome.status.reason == REASON_STANDBY) {
         finish(call, &outcome);
         return;
     }
     call->in_doubt = outcome.in_doubt;
-    send_request(call, slice_from_buf(&call->without_id));
-    buf_clear(&call->without_id);
+    send_request(call, slice_from_buf(&call->fallback));
+    buf_clear(&call->fallback);
 }
 
 /* ---- the beginning of a call ---- */
@@ -172,16 +172,21 @@ static void submit(struct ledger_client *client, const struct ledger_request *re
                           .ctx = ctx};
     arena_reset(arena);
     struct ledger_request sent = *request;
-    if (takes_change_id(request) && (request->change_id.len == 0 || request->may_drop_change_id)) {
-        sent.change_id = SLICE_EMPTY;
-        buf_assign(&call->without_id,
-                   pack(arena, ledger_request_to_proto(arena, &sent, is_batch), &call->problem));
-        buf_clear(&call->problem); /* the request with an id has it too */
+    const bool drops_id =
+        takes_change_id(request) && (request->change_id.len == 0 || request->may_drop_change_id);
+    if (drops_id) sent.change_id = SLICE_EMPTY;
+    ProtobufCMessage *message = ledger_request_to_proto(arena, &sent, is_batch);
+    if (drops_id || is_batch) {
+        buf_assign(&call->fallback, pack(arena, message, &call->problem));
+        buf_clear(&call->problem); /* the full request has it too */
+    }
+    if (drops_id) {
         sent.change_id =
             request->change_id.len > 0 ? request->change_id : ledger_random_change_id(arena);
+        message = ledger_request_to_proto(arena, &sent, is_batch);
     }
-    send_request(call,
-                 pack(arena, ledger_request_to_proto(arena, &sent, is_batch), &call->problem));
+    if (is_batch && message) ((Flotilla__V1__TransferBatchRequest *)message)->with_unknown = true;
+    send_request(call, pack(arena, message, &call->problem));
 }
 
 static void send_request(struct call *call, struct slice packed) {

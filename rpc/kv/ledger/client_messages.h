@@ -15,8 +15,8 @@ struct ledger_method {
 
 const struct ledger_method *ledger_method_of(enum ledger_op op, bool is_batch); /* static */
 /* NULL: a text has a zero byte, at which its field would end. */
-const ProtobufCMessage *
-ledger_request_to_proto(struct arena *arena, const struct ledger_request *request, bool is_batch);
+ProtobufCMessage *ledger_request_to_proto(struct arena *arena, const struct ledger_request *request,
+                                          bool is_batch);
 
 /* ---- client_replies.c ---- */
 

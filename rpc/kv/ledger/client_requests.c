@@ -291,8 +291,8 @@ static ProtobufCMessage *write_statement(struct writer *writer, const struct led
     return &statement->base;
 }
 
-const ProtobufCMessage *
-ledger_request_to_proto(struct arena *arena, const struct ledger_request *request, bool is_batch) {
+ProtobufCMessage *ledger_request_to_proto(struct arena *arena, const struct ledger_request *request,
+                                          bool is_batch) {
     static ProtobufCMessage *(*const writes[])(struct writer *, const struct ledger_request *) = {
         [LEDGER_OPEN_ACCOUNT] = write_opening,    [LEDGER_UPDATE_ACCOUNT] = write_update,
         [LEDGER_GET_ACCOUNT] = write_get_account, [LEDGER_LIST_ACCOUNTS] = write_list_accounts,
@@ -305,7 +305,7 @@ ledger_request_to_proto(struct arena *arena, const struct ledger_request *reques
     };
     struct writer writer = {.arena = arena};
     ASSERT_CMP(request->op, <, LEDGER_EXPIRE_TRANSFER);
-    const ProtobufCMessage *message =
+    ProtobufCMessage *message =
         is_batch ? write_batch(&writer, request) : writes[request->op](&writer, request);
     return writer.met_zero_byte ? NULL : message;
 }

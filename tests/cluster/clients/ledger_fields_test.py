@@ -54,7 +54,7 @@ PLAIN_CALLS = {
     "seal": ("UpdateAccount", f"id: 'ada' seal: true {DRAWN}"),
     "transfer": ("Transfer", f"transfer {{ {ORDER} data: 'note' {ALSO} }}"),
     "look_up": ("GetTransfer", "id: 'order'"),
-    "batch": ("TransferBatch", f"transfers {{ {ORDER} }}"),
+    "batch": ("TransferBatch", f"transfers {{ {ORDER} }} with_unknown: true"),
     "import": ("ImportTransfers", f"transfers {{ {ORDER} time_ms: 9000 }} dry_run: true"),
     "real_import": ("ImportTransfers", f"transfers {{ {ORDER} time_ms: 9000 }} {DRAWN}"),
     "authorize": ("Transfer",
@@ -80,12 +80,12 @@ LATER_CALLS = {
     "choose": ("Transfer", f"transfer {{ {CHOSEN} }}"),
     "force": ("Transfer", f"transfer {{ {ORDER} forced: true }}"),
     "flagged_post": ("Transfer", f"transfer {{ {FLAGGED} }}"),
-    "flagged_batch": ("TransferBatch", f"transfers {{ {FLAGGED} }}"),
+    "flagged_batch": ("TransferBatch", f"transfers {{ {FLAGGED} }} with_unknown: true"),
 }
 CALLS = {**PLAIN_CALLS, **LATER_CALLS}
-# The number of the last field in 0.5.0, of the requests' messages that LATER_CALLS extend.
+# The number of the last field in 0.5.0, of the requests' messages that have gained fields.
 OLD_FIELDS = {"AccountStatementRequest": 8, "ListAccountsRequest": 4, "ListPendingRequest": 4,
-              "NewTransfer": 9, "Leg": 4}
+              "TransferBatchRequest": 2, "NewTransfer": 9, "Leg": 4}
 # Of the types that travel both ways.
 ONLY_IN_ANSWERS = {"Leg.currency", "Leg.reversed", "TransferKind.VOID", "TransferKind.EXPIRY",
                    "TransferKind.OPENING"}

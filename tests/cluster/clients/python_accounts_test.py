@@ -192,6 +192,20 @@ class Served(Case):
                                    for payee in ("new", "seller"))
         self.assertEqual([each.result for each in outcomes], ["unknown", "done"])
 
+    def test_a_client_that_does_not_ask_for_unknown_results_repeats_the_batch(self) -> None:
+        self.shop.open("new", "EUR", importing=True)
+        request = pb.TransferBatchRequest(ledger=self.shop.name, transfers=[
+            pb.NewTransfer(id=payee, legs=[pb.Leg(account="ada", amount="-1"),
+                                           pb.Leg(account=payee, amount="1")])
+            for payee in ("new", "seller")])
+        with grpc.insecure_channel(self.c.router_address) as channel:
+            failure = self.error(grpc.RpcError,
+                                 channel.unary_unary("/flotilla.v1.Ledger/TransferBatch"),
+                                 request.SerializeToString(), timeout=PATIENCE_S)
+        self.assertEqual(failure.code(), grpc.StatusCode.UNAVAILABLE)
+        self.assertRegex(failure.details(), "1 of 2 outcomes.*new is importing")
+        self.assertIsNotNone(self.shop.look_up("seller"))
+
     def test_lists_follow_their_cursors(self) -> None:
         ids = {f"card-{number}" for number in range(101)}
         self.shop.batch(NewTransfer(each, CENT, "pending") for each in ids)

@@ -361,7 +361,8 @@ export class Ledger {
     try {
       for (const part of partsOf(toEach(transfers, toTransfer))) {
         const attempts = this.session.changing(options, SAME_IDS);
-        const { results } = await this.call(LEDGER.TransferBatch, { transfers: part }, attempts);
+        const { results } = await this.callOrFallBack(
+          LEDGER.TransferBatch, { transfers: part }, { withUnknown: true }, attempts);
         outcomes.push(
           ...part.map((each, at) => outcomeOf(promised(results.at(at)), each, attempts.inDoubt)));
       }
@@ -423,10 +424,18 @@ export class Ledger {
     if (changeId !== undefined) {
       return this.call(method, { ...fields, changeId: toText(changeId, "a change id") }, attempts);
     }
+    const later = { changeId: randomBytes(16).toString("hex") };
+    return this.callOrFallBack(method, fields, later, attempts);
+  }
+
+  /** A server that finds the request invalid gets it again without the `later` fields. */
+  private callOrFallBack<Request, Answer>(
+    method: Method<Request, Answer>, fields: Request, later: object, attempts: Attempts,
+  ): Promise<Answer> {
     const plain = { ...fields, ledger: this.name };
-    const named = { ...plain, changeId: randomBytes(16).toString("hex") };
+    const full = { ...plain, ...later };
     return this.session.retry(attempts, (link, race, { joiner }) =>
-      joiner.call(link, method, named, attempts.limitMs(), race).catch((error: unknown) => {
+      joiner.call(link, method, full, attempts.limitMs(), race).catch((error: unknown) => {
         const failure = asFailure(error);
         const isInvalid = failure.code === Code.INVALID_ARGUMENT;
         if (!isInvalid || failure.notDone() instanceof Standby) throw failure;

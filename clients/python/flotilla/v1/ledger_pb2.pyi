@@ -468,12 +468,14 @@ class RedactAccountResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[LedgerResult, str]] = ..., text: _Optional[str] = ..., transfers: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
 
 class TransferBatchRequest(_message.Message):
-    __slots__ = ["ledger", "transfers"]
+    __slots__ = ["ledger", "transfers", "with_unknown"]
     LEDGER_FIELD_NUMBER: _ClassVar[int]
     TRANSFERS_FIELD_NUMBER: _ClassVar[int]
+    WITH_UNKNOWN_FIELD_NUMBER: _ClassVar[int]
     ledger: str
     transfers: _containers.RepeatedCompositeFieldContainer[NewTransfer]
-    def __init__(self, ledger: _Optional[str] = ..., transfers: _Optional[_Iterable[_Union[NewTransfer, _Mapping]]] = ...) -> None: ...
+    with_unknown: bool
+    def __init__(self, ledger: _Optional[str] = ..., transfers: _Optional[_Iterable[_Union[NewTransfer, _Mapping]]] = ..., with_unknown: bool = ...) -> None: ...
 
 class TransferBatchResponse(_message.Message):
     __slots__ = ["imports", "results"]
