@@ -150,7 +150,7 @@ void torn_ledgers_pause(struct torn_ledgers *torn) {
 /* ---- telling ---- */
 
 static void append_command(struct buf *out, const struct ledger_tear *tear) {
-    buf_printf(out, "flotilla ledger pause %.*s --deleted", NAME(tear));
+    buf_printf(out, "flotilla ledger pause %.*s --torn", NAME(tear));
 }
 
 static void print_take(const struct torn_ledgers *torn, struct buf *lines, FILE *text) {
@@ -158,7 +158,7 @@ static void print_take(const struct torn_ledgers *torn, struct buf *lines, FILE 
         buf_printf(lines,
                    "  %s ledgers may be torn whose names could not be read, and are NOT PAUSED; "
                    "if you have one with keys in these ranges, run `flotilla ledger pause NAME "
-                   "--deleted`\n",
+                   "--torn`, and repair it from a backup before you resume it\n",
                    torn->tears.count > 0 ? "other" : "some");
     if (torn->tears.lacks_catalog && ledger_catalog_is_on(torn->cluster_version))
         buf_printf(lines, "  all ledgers forget their earlier drops, repairs and imports\n");
@@ -191,10 +191,10 @@ static void append_result(struct buf *lines, const struct ledger_tear *tear) {
         buf_printf(lines, "NOT PAUSED (%s); stop its programs, and run `",
                    tear->trouble ? tear->trouble : "it was not tried");
         append_command(lines, tear);
-        buf_printf(lines, "`\n");
+        buf_printf(lines, "`. Repair it from a backup before you resume it\n");
         return;
     }
-    buf_printf(lines, "paused%s; check it, and repair it from a backup\n",
+    buf_printf(lines, "paused%s; repair it from a backup before you resume it\n",
                tear->is_in_time ? " before any lost id could be used again"
                                 : ", but orders may have been repeated just before");
 }

@@ -9,12 +9,15 @@
 
 struct pause_options {
     struct kv_options kv;
-    bool deleted, accept_damage, yes;
+    bool deleted, torn, accept_damage, yes;
 };
 
 static const struct config_option pause_options[] = {
     OPTION_OF(struct pause_options, "deleted", CONFIG_BOOL, deleted, "false", "", 0, 0,
               "pause the ledger even if it has no rows, so that no program begins it anew"),
+    OPTION_OF(struct pause_options, "torn", CONFIG_BOOL, torn, "false", "", 0, 0,
+              "an unsafe recovery may have lost its rows, so resume it only after a repair",
+              .flag_only = true),
     LEDGER_OPTIONS(struct pause_options),
 };
 
@@ -119,8 +122,10 @@ static int run_task(struct ledger_session *session, struct ledger_copier_config 
 
 static int pause_ledger(struct ledger_session *session, void *target) {
     const struct pause_options *options = target;
-    return run_task(session, (struct ledger_copier_config){LEDGER_TASK_PAUSE,
-                                                           .may_be_empty = options->deleted});
+    const struct ledger_copier_config config = {LEDGER_TASK_PAUSE,
+                                                .may_be_empty = options->deleted || options->torn,
+                                                .marks_torn = options->torn};
+    return run_task(session, config);
 }
 
 static int resume_ledger(struct ledger_session *session, void *target) {

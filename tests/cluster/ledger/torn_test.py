@@ -6,6 +6,7 @@
 import concurrent.futures
 import contextlib
 import json
+import re
 import threading
 import unittest
 from collections.abc import Iterator
@@ -63,10 +64,10 @@ class Tears(unittest.TestCase):
                          (names, is_complete), text)
         for each in result["ledgers"]:
             self.assertIn(f"ledger {each['name']}: WILL BE TORN", text)
-            if each["paused"]:
-                self.assertIn("torn", command(self.c, "ledger", "resume", each["name"], code=1))
-            else:
+            if not each["paused"]:
+                self.assertIn(f"ledger {each['name']}: NOT PAUSED", text)
                 command(self.c, *each["command"].split()[1:], "--timeout-ms", 60000)
+            self.assertIn("torn", command(self.c, "ledger", "resume", each["name"], code=1))
             with self.assertRaises((flotilla.Unknown, flotilla.Unavailable)):
                 self.db.ledger(each["name"]).transfer("new", PAY, timeout=0.3)
         return result, text
@@ -91,10 +92,13 @@ class Tears(unittest.TestCase):
 
     def expect_no_second_payment(self, *torn: str) -> None:
         with self.repeating_orders():
-            result, _ = self.expect_torn(list(torn))
-        if not result["ledgers"][0]["paused_in_time"]:
-            self.skipTest("the machine was too slow for the pause")
-        self.assertEqual(self.db.ledger("shop").account("cy").posted, len(ORDERS))
+            result, text = self.expect_torn(list(torn))
+        shop = result["ledgers"][0]
+        self.assertEqual("before any lost id" in text, shop["paused_in_time"], text)
+        if shop["paused_in_time"]:
+            self.assertEqual(self.db.ledger("shop").account("cy").posted, len(ORDERS))
+        else:
+            self.assertIn("orders may have been repeated" if shop["paused"] else "NOT PAUSED", text)
 
     def test_the_transfers(self) -> None:
         self.lose("transfers")
@@ -122,6 +126,9 @@ class Tears(unittest.TestCase):
         _, text = self.expect_torn([], is_complete=False)
         self.assertIn("NOT PAUSED", text)
         self.assertIn("forget their earlier drops", text)
+        advice = re.findall("`flotilla (ledger pause NAME .*?)`", text)[-1]
+        command(self.c, *advice.replace("NAME", "tiny").split(), "--timeout-ms", 60000)
+        self.assertIn("torn", command(self.c, "ledger", "resume", "tiny", code=1))
 
     def test_a_minority_survives(self) -> None:
         self.start(nodes=3)
