@@ -392,8 +392,10 @@ class Unserved(Case):
             return answer(pb.LEDGER_RESULT_DENIED)
 
         def deny_writes(request: bytes, call: Any) -> bytes:
-            is_trial = pb.ImportTransfersRequest.FromString(request).dry_run
-            return answer(pb.LEDGER_RESULT_DONE) if is_trial else deny(request, call)
+            asked = pb.ImportTransfersRequest.FromString(request)
+            if not asked.transfers:  # the command asks for unfinished imports
+                return b""
+            return answer(pb.LEDGER_RESULT_DONE) if asked.dry_run else deny(request, call)
 
         def find(*_: Any) -> bytes:
             account = pb.Account(
