@@ -71,18 +71,8 @@ static uint64_t now_us(const struct ledger_claim *claim) {
     return port->now_us(port->ctx);
 }
 
-/* A refusal ends the run, unless only the entry has changed: others write its other fields. */
-static bool commit(struct ledger_claim *claim, struct txn_command command) {
+static bool fail_for_refusal(struct ledger_claim *claim, const struct txn_outcome *outcome) {
     struct buf text = {0};
-    ASSERT(command.guard_count > 0 && slice_equal(command.guards->key, claim->span.start));
-    const struct txn_outcome *outcome = ledger_link_write(claim->link, command);
-    if (!outcome || outcome->result == TXN_DONE) return outcome != NULL;
-    if (outcome->result == TXN_REFUSED_GUARD && claim->is_entry_read && command.guard_count == 2 &&
-        outcome->index == 1) {
-        claim->is_entry_read = false;
-        claim->link->report.due_us = now_us(claim);
-        return false;
-    }
     if (outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD)
         buf_printf(&text,
                    "another command has changed the ledger %.*s meanwhile; wait for that to end, "
@@ -94,6 +84,20 @@ static bool commit(struct ledger_claim *claim, struct txn_command command) {
     ledger_link_fail(claim->link, slice_from_buf(&text));
     buf_done(&text);
     return false;
+}
+
+/* A refusal ends the run, unless only the entry has changed: others write its other fields. */
+static bool commit(struct ledger_claim *claim, struct txn_command command) {
+    ASSERT(command.guard_count > 0 && slice_equal(command.guards->key, claim->span.start));
+    const struct txn_outcome *outcome = ledger_link_write(claim->link, command);
+    if (!outcome || outcome->result == TXN_DONE) return outcome != NULL;
+    if (outcome->result == TXN_REFUSED_GUARD && claim->is_entry_read && command.guard_count == 2 &&
+        outcome->index == 1) {
+        claim->is_entry_read = false;
+        claim->link->report.due_us = now_us(claim);
+        return false;
+    }
+    return fail_for_refusal(claim, outcome);
 }
 
 /* ---- the marker ---- */
@@ -188,6 +192,28 @@ uint64_t ledger_claim_renewal_us(const struct ledger_claim *claim) {
     const enum ledger_marker_kind kind = claim->written.kind;
     if (kind == LEDGER_MARKER_NONE || kind == LEDGER_MARKER_PAUSED) return UINT64_MAX;
     return claim->written_us + LEDGER_MARKER_RENEWAL_US;
+}
+
+bool ledger_claims_renew(struct ledger_claim *const *claims, uint32_t count) {
+    struct arena scratch = {0};
+    struct txn_command command = {.guard_count = count, .op_count = count};
+    command.guards = ARENA_NEW_ARRAY(&scratch, struct txn_guard, count);
+    command.ops = ARENA_NEW_ARRAY(&scratch, struct txn_op, count);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct slice value = ledger_marker_encode(&scratch, &claims[i]->written);
+        command.guards[i] = own_marker(claims[i]);
+        command.ops[i] = (struct txn_op){TXN_OP_PUT, .key = claims[i]->span.start, .value = value};
+    }
+    const struct txn_outcome *outcome = ledger_link_write(claims[0]->link, command);
+    arena_done(&scratch);
+    if (!outcome) return false;
+    if (outcome->result != TXN_DONE)
+        return fail_for_refusal(claims[outcome->index < count ? outcome->index : 0], outcome);
+    for (uint32_t i = 0; i < count; i++) {
+        claims[i]->version = outcome->commit_ts;
+        claims[i]->written_us = now_us(claims[i]);
+    }
+    return true;
 }
 
 bool ledger_claim_confirm_open(struct ledger_claim *claim) {

@@ -42,6 +42,8 @@ bool ledger_claim_change(struct ledger_claim *claim, struct ledger_marker marker
                          const struct ledger_traces *traces);
 /* When the marker must be written again, to show that the run lives. UINT64_MAX: never. */
 uint64_t ledger_claim_renewal_us(const struct ledger_claim *claim);
+/* Writes the markers of these claims of one run again, all in one write. */
+bool ledger_claims_renew(struct ledger_claim *const *claims, uint32_t count);
 /* Proves that the ledger has no marker. A look does not, since a standby's rows may be old. */
 bool ledger_claim_confirm_open(struct ledger_claim *claim);
 

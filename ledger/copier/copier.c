@@ -131,19 +131,30 @@ static bool run_stages(struct ledger_copier *copier, enum ledger_stage stage) {
 
 /* ---- renewals ---- */
 
-/* The claim whose renewal is most overdue, or NULL. New copies keep theirs while others are made.
- */
-static struct ledger_claim *find_due_claim(struct ledger_copier *copier, uint64_t now_us) {
-    struct ledger_claim *first = NULL;
+/* The job whose renewal is most overdue, or NULL. New copies keep theirs while others are made. */
+static const struct ledger_job *find_due_job(struct ledger_copier *copier, uint64_t now_us) {
+    const struct ledger_job *first = NULL;
     if (now_us < copier->renewal_us) return NULL;
     copier->renewal_us = UINT64_MAX;
     for (size_t i = 0; i < copier->count; i++) {
         const uint64_t due_us = ledger_claim_renewal_us(&copier->jobs[i].claim);
         if (due_us >= copier->renewal_us) continue;
         copier->renewal_us = due_us;
-        first = &copier->jobs[i].claim;
+        first = &copier->jobs[i];
     }
     return now_us < copier->renewal_us ? NULL : first;
+}
+
+/* One at a time, thousands of markers would grow old. Those that are nearly due come along. */
+static void choose_renewals(struct ledger_copier *copier, uint64_t now_us) {
+    const struct ledger_job *first = find_due_job(copier, now_us);
+    if (!first) return;
+    const size_t start = (size_t)(first - copier->jobs);
+    for (size_t i = 0; i < copier->count && copier->renewing_count < LEDGER_RENEWALS_MAX; i++) {
+        struct ledger_claim *claim = &copier->jobs[(start + i) % copier->count].claim;
+        if (ledger_claim_renewal_us(claim) <= now_us + LEDGER_MARKER_RENEWAL_US / 2)
+            copier->renewing[copier->renewing_count++] = claim;
+    }
 }
 
 static bool may_renew(const struct ledger_link *link) {
@@ -164,13 +175,14 @@ static bool run_without_sending(struct ledger_copier *copier, enum ledger_stage 
 static bool run(struct ledger_copier *copier, enum ledger_stage stage) {
     struct ledger_link *link = copier->link;
     const uint64_t now_us = link->config.port.now_us(link->config.port.ctx);
-    if (!copier->renewing && link->pager.has_answer && find_due_claim(copier, now_us) &&
+    if (copier->renewing_count == 0 && link->pager.has_answer && find_due_job(copier, now_us) &&
         run_without_sending(copier, stage))
         return true;
-    if (!copier->renewing && may_renew(link)) copier->renewing = find_due_claim(copier, now_us);
-    if (copier->renewing && !ledger_claim_change(copier->renewing, copier->renewing->written, NULL))
+    if (copier->renewing_count == 0 && may_renew(link)) choose_renewals(copier, now_us);
+    if (copier->renewing_count > 0 &&
+        !ledger_claims_renew(copier->renewing, copier->renewing_count))
         return false;
-    copier->renewing = NULL;
+    copier->renewing_count = 0;
     return run_stages(copier, stage);
 }
 

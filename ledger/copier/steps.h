@@ -46,6 +46,7 @@ enum ledger_step {
 };
 
 #define LEDGER_TO(step) (1U << LEDGER_STEP_##step)
+#define LEDGER_RENEWALS_MAX 1000U /* in one write */
 
 struct ledger_job;
 
@@ -95,8 +96,9 @@ struct ledger_copier {
     bool continues;                /* it has found a copy of its own */
     struct slice existing;         /* a ledger that has books here, and may not be repaired */
     struct buf refusal;            /* the error, once the current ledger is open again */
-    struct ledger_claim *renewing; /* whose marker is being written again, or NULL */
     uint64_t renewal_us;           /* no marker is due before then */
+    struct ledger_claim *renewing[LEDGER_RENEWALS_MAX]; /* whose markers are being written again */
+    uint32_t renewing_count;
     /* ---- of the current step ---- */
     bool is_step_begun;
     struct router_cursor cursor;
