@@ -33,15 +33,6 @@ static enum ledger_step probe_to_pause(struct ledger_copier *copier, struct ledg
                               LEDGER_SLICE(job->claim.ledger));
 }
 
-static void tell_of_drop(struct ledger_copier *copier, const struct ledger_job *job) {
-    struct buf advice = {0};
-    if (job->claim.traces.drop_count == 0) return;
-    ledger_drop_explain(&advice, &job->claim);
-    ledger_link_note(copier->link, "the ledger %.*s was dropped, so its old ids can pay again. %s",
-                     LEDGER_SLICE(job->claim.ledger), buf_text(&advice));
-    buf_done(&advice);
-}
-
 static const struct ledger_traces *with_undo(struct ledger_copier *copier,
                                              const struct ledger_job *job, bool awaits_undo) {
     if (job->claim.traces.awaits_undo == awaits_undo) return NULL;
@@ -54,7 +45,7 @@ static const struct ledger_traces *with_undo(struct ledger_copier *copier,
 static enum ledger_step claim_to_pause(struct ledger_copier *copier, struct ledger_job *job) {
     if (ledger_step_begins(copier) && job->claim.has_entry) {
         job->claimed_traces = with_undo(copier, job, true);
-        tell_of_drop(copier, job);
+        ledger_recall_tell_of_drop(&job->claim, &job->claim.traces);
     }
     struct ledger_marker marker = job->claim.found;
     if (marker.kind != LEDGER_MARKER_PAUSED)
@@ -116,7 +107,7 @@ static enum ledger_step open_to_resume(struct ledger_copier *copier, struct ledg
     if (ledger_step_begins(copier)) {
         job->claim.version = job->judged_version;
         job->opened_traces = with_undo(copier, job, false);
-        tell_of_drop(copier, job);
+        ledger_recall_tell_of_drop(&job->claim, &job->claim.traces);
     }
     return ledger_step_release(copier, job, LEDGER_MARKER_NONE);
 }
@@ -150,7 +141,7 @@ static enum ledger_step probe_to_drop(struct ledger_copier *copier, struct ledge
     bool has_rows;
     if (!probe(copier, job, &has_rows)) return LEDGER_STEP_WAIT;
     if (has_rows) return LEDGER_STEP_NEXT;
-    tell_of_drop(copier, job);
+    ledger_recall_tell_of_drop(&job->claim, &job->claim.traces);
     return LEDGER_STEP_CONFIRM;
 }
 

@@ -68,9 +68,7 @@ bool ledger_drop_take(struct ledger_drop *drop, const struct ledger_claim *claim
     return seen.kind == SAW_TRANSFER;
 }
 
-void ledger_drop_explain(struct buf *out, const struct ledger_claim *claim) {
-    ASSERT_CMP(claim->traces.drop_count, >, 0);
-    const uint64_t moment = claim->traces.drops[claim->traces.drop_count - 1].moment;
+static void explain_undo(struct buf *out, const struct ledger_claim *claim, uint64_t moment) {
     if (moment == 0)
         buf_printf(out, "To undo the drop, go back to the last moment at which the books were "
                         "whole, or restore that");
@@ -79,6 +77,11 @@ void ledger_drop_explain(struct buf *out, const struct ledger_claim *claim) {
                    "To undo the drop, run `flotilla ledger go-back %.*s --to %" PRIu64
                    " --save DIRECTORY`, or a restore with --missing-only --at %" PRIu64,
                    LEDGER_SLICE(claim->ledger), moment, moment);
+}
+
+void ledger_drop_explain(struct buf *out, const struct ledger_claim *claim) {
+    ASSERT_CMP(claim->traces.drop_count, >, 0);
+    explain_undo(out, claim, claim->traces.drops[claim->traces.drop_count - 1].moment);
 }
 
 static bool is_within(const struct ledger_drop *drop, const struct sighting *seen) {
@@ -105,9 +108,15 @@ static bool undoes(const struct ledger_recall *recall, uint32_t index) {
            recall->drops[index].facts >= recall->claim->traces.drops[index].facts;
 }
 
-static bool misses_last_drop(const struct ledger_recall *recall) {
-    const uint32_t count = recall->claim->traces.drop_count;
-    return count > 0 && !undoes(recall, count - 1) && !recall->mends_successor;
+/* NULL: rule 1 holds. A drop of half-repaired books may have seen only a part of an earlier one. */
+static const struct ledger_drop *find_missed_drop(const struct ledger_recall *recall) {
+    const struct ledger_traces *traces = &recall->claim->traces;
+    if (recall->mends_successor) return NULL;
+    for (uint32_t i = traces->drop_count; i-- > 0;) {
+        if (!undoes(recall, i)) return &traces->drops[i];
+        if (traces->drops[i].moment > 0) break;
+    }
+    return NULL;
 }
 
 bool ledger_recall_knows_books(const struct ledger_recall *recall) {
@@ -226,15 +235,19 @@ void ledger_recall_end(struct ledger_recall *recall, const struct ledger_walk *w
 
 static void object_for_deletions(const struct ledger_recall *recall, struct buf *out) {
     const struct ledger_traces *traces = &recall->claim->traces;
-    if (misses_last_drop(recall)) {
+    const struct ledger_drop *missed = find_missed_drop(recall);
+    if (missed) {
         buf_printf(out, "It was dropped, and these books lack some of what it had then, so old ids "
                         "could pay again. ");
-        ledger_drop_explain(out, recall->claim);
+        explain_undo(out, recall->claim, missed->moment);
         buf_printf(out, ". Consent only if the dropped books shall stay lost. ");
     } else if (traces->awaits_undo && traces->drop_count == 0 && recall->restores_nothing) {
         buf_printf(out, "It was paused as deleted, but this moment brings nothing back, so old ids "
                         "could pay again. Choose the last moment before the deletion. ");
     }
+    if (recall->claim->found.is_torn && recall->restores_nothing)
+        buf_printf(out, "It was torn by an unsafe recovery, but this moment brings nothing back, "
+                        "so lost ids could pay again. Restore a backup from before the loss. ");
 }
 
 void ledger_recall_object(struct ledger_recall *recall, struct buf *out) {
@@ -296,9 +309,19 @@ void ledger_recall_conclude(const struct ledger_recall *recall, struct arena *ar
     *ret_committed = traces;
     traces.awaits_undo = false;
     traces.drop_count = 0;
-    for (uint32_t i = 0; i < claim->traces.drop_count && !misses_last_drop(recall); i++)
+    for (uint32_t i = 0; i < claim->traces.drop_count && !find_missed_drop(recall); i++)
         if (!undoes(recall, i)) traces.drops[traces.drop_count++] = claim->traces.drops[i];
     *ret_opened = traces;
+}
+
+void ledger_recall_tell_of_drop(const struct ledger_claim *claim,
+                                const struct ledger_traces *traces) {
+    struct buf advice = {0};
+    if (traces->drop_count == 0) return;
+    explain_undo(&advice, claim, traces->drops[traces->drop_count - 1].moment);
+    ledger_link_note(claim->link, "the ledger %.*s was dropped, so its old ids can pay again. %s",
+                     LEDGER_SLICE(claim->ledger), buf_text(&advice));
+    buf_done(&advice);
 }
 
 void ledger_recall_done(struct ledger_recall *recall) {

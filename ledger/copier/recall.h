@@ -3,9 +3,10 @@
  *
  * 1. The books must have all facts of the last drop that is not undone. But a ledger that has begun
  *    anew may be mended from its own past, unless it is paused as deleted. A run that finds nothing
- *    to mend is no such repair: it is an undo with the wrong moment.
+ *    to mend is no such repair: it is an undo with the wrong moment. If the books of
+ *    that drop were not whole, the drop before it counts too.
  * 2. They must have no fact that a repair has left out.
- * 3. After `pause --deleted`, something must come back.
+ * 3. After `pause --deleted` or a tear, something must come back.
  * 4. Consent overrides a trace, and removes it. Nothing else is forgotten.
  * 5. What is left out is noted before any row changes. A drop counts as undone only when the ledger
  *    opens, since until then the next run may take another source. */
@@ -53,6 +54,9 @@ bool ledger_recall_knows_books(const struct ledger_recall *recall);
 /* The traces while the rows change, and once the ledger opens. Their list lies in the arena. */
 void ledger_recall_conclude(const struct ledger_recall *recall, struct arena *arena,
                             struct ledger_traces *ret_committed, struct ledger_traces *ret_opened);
+/* Tells the operator of the last drop in these traces, if there is one. */
+void ledger_recall_tell_of_drop(const struct ledger_claim *claim,
+                                const struct ledger_traces *traces);
 void ledger_recall_done(struct ledger_recall *recall);
 
 /* Counts a row of a ledger that is about to be dropped. True: it is a transfer that was done. */

@@ -69,9 +69,11 @@ static enum ledger_step judge_books(struct ledger_copier *copier, struct ledger_
     if (!is_source_proven(copier, job) && survey->shared == 0 &&
         !ledger_recall_knows_books(&copier->recall))
         return refuse_stranger(copier, job);
+    /* A ledger without a row is unsound too, but it has not begun anew. */
+    const bool has_books = copier->proof.check != NULL;
+    const bool has_work = !is_sound || survey->lacking_rows > 0 || survey->left_out > 0;
     ledger_recall_end(&copier->recall, &copier->walk, survey->lacking_rows == 0,
-                      !is_sound || survey->lacking_rows > 0 || survey->left_out > 0 ||
-                          job->is_committed);
+                      (has_books && has_work) || job->is_committed);
     survey->has_other_history =
         !goes_back && survey->later_transfers > 0 && survey->lacking_transfers > 0 &&
         (is_sound || survey->shared == 0) && !job->is_committed && survey->has_accounts;
@@ -127,8 +129,13 @@ static void rehearse_pair(struct ledger_copier *copier, const struct ledger_pair
         ledger_proof_take(&copier->proof, pair->present);
 }
 
-/* Leaving out an account reaches back to the moment, so another moment would mean more. */
-static bool leaves_out_account(const struct ledger_survey *survey) {
+/* With an earlier moment, --leave-out would mean more: older changes of an account, or a pending
+ * transfer and not only its void. */
+static bool depends_on_moment(const struct ledger_survey *survey) {
+    LEDGER_EACH(node, &survey->transfers) {
+        const struct ledger_later *later = CONTAINER_OF(node, struct ledger_later, node);
+        if (later->is_left_out && later->booking.is_in_source) return true;
+    }
     LEDGER_EACH(node, &survey->accounts) {
         if (CONTAINER_OF(node, struct ledger_surveyed_account, node)->is_left_out) return true;
     }
@@ -138,7 +145,7 @@ static bool leaves_out_account(const struct ledger_survey *survey) {
 /* One flag consents to losses and to damage, so the refusal tells of both. */
 static void object_to_repair(struct ledger_copier *copier, const struct ledger_job *job) {
     struct buf reasons = {0};
-    if (is_source_proven(copier, job) && !leaves_out_account(&copier->survey))
+    if (is_source_proven(copier, job) && !depends_on_moment(&copier->survey))
         copier->link->report.earlier_moment = ledger_recall_earlier_moment(&copier->recall);
     ledger_recall_object(&copier->recall, &reasons);
     if (!is_source_proven(copier, job) && copier->survey.lacking_rows > 0)

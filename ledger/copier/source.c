@@ -63,6 +63,7 @@ void ledger_source_conclude(struct ledger_copier *copier, struct ledger_job *job
         ledger_link_note(copier->link, "ledger %.*s: --accept-damage consents to this. %.*s",
                          LEDGER_SLICE(job->claim.ledger), (int)reasons.len - 1, buf_text(&reasons));
     buf_done(&reasons);
+    ledger_recall_tell_of_drop(&job->claim, opened);
 }
 
 /* ---- writing ---- */

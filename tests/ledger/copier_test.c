@@ -1,5 +1,6 @@
 /* The copier over a real router and store: what it refuses, and what it leaves if it is killed. */
 #include <criterion/criterion.h>
+#include <inttypes.h>
 
 #include "base/prng.h"
 #include "ledger/rows/marker.h"
@@ -305,6 +306,7 @@ Test(ledger_copier, a_torn_ledger_opens_only_after_a_repair_or_with_consent) {
     succeed(TASK(PAUSE, .marks_torn = true));
     succeed(TASK(PAUSE));
     expect_refusal(TASK(RESUME), "torn");
+    expect_refusal(TASK(GO_BACK), "torn");
     succeed(TASK(RESUME, .accepts_damage = true));
     erase(PREFIX);
     succeed(TASK(PAUSE, .may_be_empty = true, .marks_torn = true));
@@ -770,6 +772,46 @@ Test(ledger_copier, a_ledger_that_has_begun_anew_is_mended_from_its_own_past) {
     ledger_snapshot_clear(&dropped);
 }
 
+Test(ledger_copier, an_empty_ledger_has_not_begun_anew) {
+    book_the_past();
+    succeed(TASK(DROP));
+    make(REOPEN);
+    take_snapshot();
+    succeed(TASK(DROP));
+    expect_refusal(TASK(GO_BACK), DROPPED);
+}
+
+Test(ledger_copier, undoing_a_drop_tells_of_an_earlier_one) {
+    book_the_past();
+    succeed(TASK(DROP));
+    const char *advice = calls_format("--at %" PRIu64, traces().drops->moment);
+    make(REOPEN ";transfer new bank:-1 ada:1");
+    take_snapshot();
+    succeed(TASK(DROP));
+    succeed(TASK(RESTORE));
+    cr_assert(strstr(notes, advice), "%s", notes);
+}
+
+Test(ledger_copier, dropping_half_an_undo_does_not_hide_the_first_drop) {
+    struct ledger_snapshot whole = {0};
+    book_the_past();
+    make("transfer last ada:-1 bob:1");
+    swap_past(&whole);
+    take_snapshot();
+    succeed(TASK(DROP));
+    for (uint64_t limit = 1; rig_scan(record_of("last")).count == 0; limit++)
+        expect(run_until(TASK(GO_BACK), limit), KILLED);
+    erase(record_of("last"));
+    succeed(TASK(DROP));
+    cr_assert_eq(traces().drop_count, 2);
+    swap_past(&whole);
+    expect_refusal(TASK(RESTORE), calls_format("--at %" PRIu64, traces().drops->moment));
+    swap_past(&whole);
+    succeed(TASK(RESTORE));
+    cr_assert_eq(traces().drop_count, 0);
+    ledger_snapshot_clear(&whole);
+}
+
 Test(ledger_copier, after_a_raw_deletion_a_restore_must_bring_something_back) {
     book_the_past();
     erase(PREFIX);
@@ -855,6 +897,23 @@ Test(ledger_copier, no_earlier_moment_is_offered_that_would_lose_a_transfer) {
     cr_assert_eq(last.earlier_moment, mistake - 1);
     erase(record_of("y"));
     expect_refusal(TASK(GO_BACK), "If there is none");
+    cr_assert_eq(last.earlier_moment, 0);
+    ledger_snapshot_clear(&between);
+}
+
+/* From there, the same flag would leave out the pending transfer itself. */
+Test(ledger_copier, no_earlier_moment_is_taken_for_leaving_out_a_void) {
+    const struct slice ids[] = {SLICE_LITERAL("x"), SLICE_LITERAL("p")};
+    struct ledger_snapshot between = {0};
+    book_the_past();
+    make("transfer x ada:-1 bob:1;authorize p ada:-1 bob:1");
+    swap_past(&between);
+    take_snapshot();
+    swap_past(&between);
+    succeed(TASK(GO_BACK, .left_out_count = 1, .left_out = ids));
+    expect(make("void p"), "done;");
+    swap_past(&between);
+    expect_refusal(TASK(GO_BACK, .left_out_count = 1, .left_out = ids + 1), RETURNS "x.");
     cr_assert_eq(last.earlier_moment, 0);
     ledger_snapshot_clear(&between);
 }
@@ -1006,6 +1065,37 @@ Test(ledger_copier, a_slow_run_never_counts_as_dead) {
     book_a_draft();
     succeed(TASK(DISCARD, .batch_rows = 1));
     succeed(TASK(PAUSE, .batch_rows = 1));
+}
+
+static void rewind_one_row(void *ctx, struct slice ledger) {
+    const char *prefix = arena_copy_text(&rig.arena, ledger_prefix(&rig.arena, ledger));
+    *(struct slice *)ctx = slice_from_text(calls_format("%sd:ada", prefix));
+}
+
+static enum ledger_read read_one_row(void *ctx, struct buf *error,
+                                     struct ledger_copy_row *ret_row) {
+    struct slice *key = ctx;
+    *ret_row = (struct ledger_copy_row){.key = *key, .version = 1};
+    *key = SLICE_EMPTY;
+    return ret_row->key.len > 0 ? LEDGER_READ_ROW : LEDGER_READ_END;
+}
+
+Test(ledger_copier, a_copy_of_many_ledgers_never_counts_as_dead) {
+    struct slice key;
+    struct ledger_copier *copier = ledger_copier_new(
+        &TASK(IMPORT, .port = rig_port(), .cluster_version = CLUSTER_VERSION_NEWEST,
+              .source = {&key, rewind_one_row, read_one_row}, .accepts_damage = true));
+    ledger_copier_add(copier, SLICE_LITERAL(RIG_LEDGER), LEDGER_EARLIER_UNKNOWN);
+    for (unsigned i = 0; i < 12; i++)
+        ledger_copier_add(copier, slice_from_text(calls_format("z%u", i)), LEDGER_EARLIER_UNKNOWN);
+    while (!ledger_copier_poll(copier, LEDGER_STAGE_OPEN)) {
+        cr_assert_null(ledger_copier_report(copier)->error);
+        rig_await();
+        rig_wait_ms(LEDGER_MARKER_ABANDONED_AFTER_MS / 10, false);
+        cr_assert(!is_abandoned());
+    }
+    ledger_copier_free(copier);
+    cr_assert(!has_marker() && rig_scan(PREFIX).count == 1);
 }
 
 Test(ledger_copier, only_a_run_that_has_promised_renewals_counts_as_dead) {
