@@ -3,16 +3,17 @@
 
 command_help() {
     cat <<'TEXT'
-./dev chaos [--seed N] [--acts 6] [--play ACT...]
+./dev chaos [--seed N] [--acts 6] [--play ACT...] [--habits [HABIT...]]
 
-Runs a cluster with a backup, a feed and a standby, while clients pay and repeat old ids. An
-operator runs commands, kills some halfway and follows their advice. A proxy delivers requests
-again, late. Exit code 0 only if the rules of bench/chaos/README.md hold. A run that fails keeps
-its logs and data in build/logs/chaos/.
+Runs a cluster with a backup, a feed and a standby, while clients pay and repeat old ids. A
+careless operator runs commands, kills some halfway and follows their advice. A proxy delivers
+requests again, late. Exit code 0 only if the rules of bench/chaos/README.md hold. A run that fails
+keeps its logs and data in build/logs/chaos/.
 
     ./dev chaos                               a fresh seed
     ./dev chaos --seed 7                      an odd seed turns the setting `safeguards` on
     ./dev chaos --play archive switch_over    these acts, in this order
+    ./dev chaos --seed 7 --habits             with a careful operator
 TEXT
 }
 

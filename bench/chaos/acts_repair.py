@@ -1,5 +1,7 @@
 """Mistakes with a ledger's raw rows, and the manual's ways to bring rows back."""
 
+import re
+
 import audit
 import card_orders
 import commands
@@ -7,7 +9,8 @@ import customers
 import orders
 from orders import LEDGER, PREFIX
 from rules import Rule
-from world import World, act
+from sites import MARK
+from world import World, act, open_accounts
 
 
 def damage(world: World, *words: object) -> None:
@@ -39,12 +42,39 @@ def restore(world: World, *flags: object) -> tuple[object, ...]:
 
 @act("delete-span", "restore", weight=2)
 def undo_deletion(world: World) -> None:
-    """Of the whole ledger, or of a part. No new order falls between the backup and the mistake."""
-    part = world.random.choice(["", "", "a:bank/"])
+    """Of the whole ledger, or of a part. No new order falls between the backup and the mistake.
+    A raw deletion of all rows consents to the loss of whatever an earlier moment lacks."""
+    part, habits = world.random.choice(["", "", "a:bank/"]), world.operator.habits
     with world.crowd.only_repeating():
         moment = world.pair.backed_up()
         damage(world, "delete-span", "--prefix", PREFIX + part)
+        habits.knows_moment = not part
         world.operator.must(*restore(world, "--missing-only", "--at", moment))
+        habits.knows_moment = False
+
+
+@act("ledger drop", "ledger pause", "ledger resume", weight=2)
+def undo_drop(world: World) -> None:
+    """docs/backup.md, "A deleted ledger". The program may begin the ledger anew before the pause,
+    but nobody pays into that one."""
+    operator, pair = world.operator, world.pair
+    begins_anew, has_backup = (world.random.random() < 0.7 for _ in range(2))
+    world.crowd.rest()
+    world.duplicates.deliver()
+    before = pair.backed_up()
+    dropped = operator.must("ledger", "drop", LEDGER, "--yes")
+    if begins_anew:
+        open_accounts(pair.primary)
+    paused = operator.must("ledger", "pause", LEDGER, "--deleted")
+    printed = re.search(r"\d{18,}", dropped.text + paused.text)
+    moment = printed[0] if printed else before
+    world.crowd.go_on()
+    pair.backed_up()
+    if has_backup:
+        operator.must(*restore(world, "--missing-only", "--at", moment))
+    else:
+        operator.must(*going_back(world, moment))
+    operator.must("ledger", "resume", LEDGER)
 
 
 @act("restore", weight=2)
@@ -90,9 +120,9 @@ def move_out_and_in(world: World) -> None:
     world.operator.tries("import", file)  # it may refuse, if a killed run has opened the copy
 
 
-def going_back(world: World) -> tuple[object, ...]:
-    """The command that will return to this moment."""
-    return ("ledger", "go-back", LEDGER, "--to", world.pair.now(),
+def going_back(world: World, moment: object = None) -> tuple[object, ...]:
+    """The command that will return to that moment, by default the present one."""
+    return ("ledger", "go-back", LEDGER, "--to", moment or world.pair.now(),
             "--save", world.pair.new_path("saved"))
 
 
@@ -107,6 +137,27 @@ def go_back(world: World) -> None:
     repair = going_back(world)
     forge_balance(world)
     world.operator.must(*repair)
+
+
+@act("put", "ledger go-back")
+def rehearse_repair(world: World) -> None:
+    """First at the second site, as a test cluster with other books under the same name."""
+    pair, test = world.pair, world.pair.second
+    pair.kill("follower")
+    test.start_empty(pair.new_path(test.name))
+    books = test.db.ledger(LEDGER)
+    for account in "test-bank", "tester":
+        books.open(account, "EUR", floor=None)
+    books.transfer("test", {"test-bank": -300_000, "tester": 300_000})
+    filled = test.db.put(MARK, "").version
+    Rule.EFFORT.eventually("the primary's clock passes the test's", lambda: pair.now() > filled)
+    moment = pair.now()
+    Rule.EFFORT.eventually("the test's clock passes the moment",
+                           lambda: test.db.put(MARK, "").version > moment)
+    world.operator.must(*going_back(world, moment), at=test)
+    forge_balance(world)
+    world.operator.must(*going_back(world, moment))
+    pair.set_up_standby()
 
 
 @act("put", "ledger go-back", "ledger resume", "ledger redact", "restore", weight=2)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Runs a cluster with a backup, a feed and a standby, while clients pay and repeat old ids. A
-seeded operator runs commands, kills some halfway and follows their advice. The acts go to standard
-error, one line of JSON to standard output. bench/chaos/README.md has the rules."""
+seeded operator runs commands, slips, kills some halfway and follows their advice. The acts go to
+standard error, one line of JSON to standard output. bench/chaos/README.md has the rules."""
 
 import argparse
 import contextlib
@@ -32,6 +32,7 @@ import acts_standby  # noqa: E402, F401
 import audit  # noqa: E402
 import commands  # noqa: E402
 import demos  # noqa: E402
+import habits  # noqa: E402
 from rules import Broken, Rule  # noqa: E402
 from world import ACTS, World  # noqa: E402
 
@@ -45,6 +46,8 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--acts", type=int, default=6, metavar="N", help="how many; default 6")
     parser.add_argument("--play", nargs="+", choices=ACTS, metavar="ACT",
                         help=f"these acts, in this order: {', '.join(ACTS)}")
+    parser.add_argument("--habits", nargs="*", choices=habits.ALL, metavar="HABIT",
+                        help=f"in place of the seed's; none, or some of: {', '.join(habits.ALL)}")
     arguments = parser.parse_args(words)
     if arguments.acts <= 0:
         parser.error("--acts must be above 0")
@@ -65,6 +68,7 @@ def play(world: World, seed: int, names: list[str]) -> dict[str, int]:
         # Anew for each act, so that the timing of one changes no choice of the next.
         world.random.seed(f"{seed} {number} act")
         world.operator.random.seed(f"{seed} {number} operator")
+        world.operator.habits.random.seed(f"{seed} {number} habits")
         world.operator.has_run.clear()
         ACTS[name].play(world)
         left_out = ACTS[name].commands - world.operator.has_run
@@ -90,6 +94,7 @@ def main(words: list[str]) -> int:
     seed, began_s = arguments.seed, time.monotonic()
     names = arguments.play or choose_acts(seed, arguments.acts)
     safeguards = seed % 2 == 1 and commands.has_flag("put", "may-damage-ledgers")
+    bad_habits = habits.of_seed(seed) if arguments.habits is None else arguments.habits
     LOGS.mkdir(parents=True, exist_ok=True)
     directory = pathlib.Path(tempfile.mkdtemp(prefix=f"seed-{seed}-", dir=LOGS))
 
@@ -99,18 +104,20 @@ def main(words: list[str]) -> int:
         with open(directory / "acts.log", "a") as log:
             print(line, file=log)
 
-    say(f"seed {seed}, {'with' if safeguards else 'without'} safeguards")
+    say(f"seed {seed}, {'with' if safeguards else 'without'} safeguards; "
+        f"habits: {', '.join(bad_habits) or 'none'}")
     try:
-        with contextlib.closing(World(seed, directory, safeguards, say)) as world:
+        with contextlib.closing(World(seed, directory, safeguards, bad_habits, say)) as world:
             figures = play(world, seed, names)
         require_effort(figures)
     except Exception as error:
         say(f"seed {seed} FAILED, {error if isinstance(error, Broken) else traceback.format_exc()}"
             f"\nLogs and data: {directory}"
-            f"\nTo run it again: ./dev chaos --seed {seed} --play {shlex.join(names)}")
+            f"\nTo run it again: ./dev chaos --seed {seed} --play {shlex.join(names)} "
+            f"{shlex.join(['--habits', *bad_habits])}")
         return 1
     shutil.rmtree(directory)
-    print(json.dumps({"seed": seed, "safeguards": safeguards, **figures}))
+    print(json.dumps({"seed": seed, "safeguards": safeguards, "habits": bad_habits, **figures}))
     return 0
 
 

@@ -37,6 +37,9 @@ class Message:
     def objects(self) -> list[dict[str, Any]]:
         return [json.loads(line) for line in self.text.splitlines() if line.startswith("{")]
 
+    def names_ledger(self, name: str) -> bool:
+        return bool(re.search(rf"\bledger {re.escape(name)}\b", self._prose))
+
     def says_unchanged(self) -> bool:
         return bool(UNCHANGED.search(self._prose))
 

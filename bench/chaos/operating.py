@@ -1,7 +1,8 @@
-"""The operator, who runs commands, kills some halfway, runs them again, and follows advice."""
+"""The operator, who runs commands, slips, kills some halfway, and follows advice."""
 
 import collections
 import itertools
+import pathlib
 import random
 import shlex
 import signal
@@ -9,10 +10,12 @@ import textwrap
 import time
 from collections.abc import Callable
 
+import abandoning
 import cluster
 import commands
 from backups import PATIENCE_S
 from crowd import Crowd
+from habits import SAME_DIRECTORY, WALKS_AWAY, Habits, typed
 from messages import Message, Words
 from rules import Broken, Rule
 from sites import Pair, Site
@@ -20,8 +23,8 @@ from sites import Pair, Site
 KILLED_SHARE = 0.6
 # A command dies as it sends one of its first requests, of which it has about so many.
 REQUESTS = collections.defaultdict(lambda: 3, {
-    "restore": 12, "import": 20, "ledger go-back": 30, "ledger archive": 15, "ledger import": 6,
-    "ledger pause": 6, "ledger resume": 6, "ledger drop": 10, "standby switch": 8,
+    "restore": 12, "import": 20, "ledger go-back": 45, "ledger archive": 15, "ledger import": 9,
+    "ledger pause": 8, "ledger resume": 6, "ledger drop": 16, "standby switch": 8,
     "standby promote": 10, "admin erase": 10, "ledger discard": 10})
 RERUNS_MAX = 8
 ADVICE_DEPTH_MAX = 3
@@ -29,12 +32,14 @@ USAGE_ERROR, TIMED_OUT = 2, 3
 
 
 class Operator:
-    def __init__(self, pair: Pair, crowd: Crowd, say: Callable[[str], None]) -> None:
-        self.random = random.Random(0)
+    def __init__(self, pair: Pair, crowd: Crowd, habits: Habits,
+                 say: Callable[[str], None]) -> None:
+        self.random, self.habits = random.Random(0), habits
         self.has_run: set[str] = set()
         self.counts: collections.Counter[str] = collections.Counter()
         self._pair, self._crowd, self._say = pair, crowd, say
         self._last_was_killed = False  # then its writes may still arrive
+        self._paused: set[str] = set()  # on purpose, so it resumes none of them in passing
 
     def must(self, *words: object, at: Site | None = None) -> Message:
         """As `tries`, for a command that has no reason to refuse."""
@@ -42,17 +47,71 @@ class Operator:
         Rule.ADVICE.require(message.code == 0, f"no advice leads on from here: {message}")
         return message
 
-    def tries(self, *words: object, at: Site | None = None) -> Message:
-        """Perhaps kills the command, and then sees it through. Returns its last message."""
+    def tries(self, *given: object, at: Site | None = None) -> Message:
+        """Perhaps slips or kills the command, and then sees it through. It corrects only the slips
+        that a refusal names. Returns the last message."""
+        words = tuple(map(str, given))
+        slips = self.habits.slips(words)
+        self.counts["slips"] += len(slips)
+        ledger = abandoning.ledger_of(words)
+        abandons = self.habits.strikes(WALKS_AWAY) and bool(ledger)
+        errands = random.Random(self.habits.random.random())
+        message = self._begin(typed(words, slips), at, is_late=abandons)
+        if self._last_was_killed:
+            if abandons and ledger:
+                self._walk_away(ledger, at, errands)
+            message = self.once(*message.rerun() or message.words, at=at)
+        message = self.follow(message, at)
+        while message.code and any(slip.is_named_by(message) for slip in slips):
+            slips = [slip for slip in slips if not slip.is_named_by(message)]
+            message = self.follow(self.once(*typed(words, slips), at=at), at)
+        return message
+
+    def script(self, *steps: tuple[object, ...]) -> list[Message]:
+        """With the habit, it goes on after a step that was killed, and repeats the failed steps
+        only at the end. Returns the last message of each."""
+        if WALKS_AWAY not in self.habits.names:
+            return [self.must(*step) for step in steps]
+        said = [self._begin(tuple(map(str, step)), None, is_late=True) for step in steps]
+        self.counts["abandoned"] += sum(message.was_killed for message in said)
+        for _ in range(2):  # a step may be refused until a later one is finished
+            said = [self.once(*message.words) if message.code else message for message in said]
+        return said
+
+    def _walk_away(self, ledger: str, at: Site | None, draw: random.Random) -> None:
+        """It comes back only after a refusal or an alarm, or if nothing is left to tell of."""
+        self.counts["abandoned"] += 1
+        self._say("    and abandoned")
+        errand = () if at else abandoning.choose_errand(draw, self._pair, ledger)
+        said = None
+        if errand and self._may_run(errand):
+            said = self.once(*errand)
+        if said and said.code == abandoning.REFUSED:
+            advice = said.advice()
+        else:
+            advice = abandoning.await_alarm(self.once, at or self._pair.primary, ledger)
+        for words in filter(self._may_run, advice):
+            self._take_advice(words, at, 0)
+
+    def _directory(self) -> pathlib.Path:
+        is_lazy = SAME_DIRECTORY in self.habits.names
+        return self.habits.directory if is_lazy else self._pair.new_path("saved")
+
+    def _may_run(self, words: Words) -> bool:
+        return words[:2] != abandoning.RESUME or self._paused.isdisjoint(words)
+
+    def _begin(self, words: Words, at: Site | None, is_late: bool) -> Message:
+        """The first run, which it may kill. Only a late kill leaves something behind."""
+        last = REQUESTS[commands.name_of(words)]
         dies = self.random.random() < KILLED_SHARE
-        request = self.random.randint(1, REQUESTS[commands.name_of(tuple(map(str, words)))])
+        request = self.random.randint(last // 2 if is_late else 1, last)
         number = self.random.choice([signal.SIGKILL, signal.SIGKILL, signal.SIGTERM])
+        if is_late and commands.name_of(words) in abandoning.COPIERS:
+            return self.once(*words, at=at, number=number, until=abandoning.has_marked(
+                at or self._pair.primary, words, self.random))
         if not self.counts["kills"]:  # so that no run goes without
             dies, request, number = True, 1, signal.SIGKILL
-        message = self.once(*words, at=at, fatal_request=request if dies else 0, number=number)
-        if self._last_was_killed:
-            message = self.once(*message.rerun() or words, at=at)
-        return self.follow(message, at)
+        return self.once(*words, at=at, fatal_request=request if dies else 0, number=number)
 
     def follow(self, message: Message, at: Site | None = None, depth: int = 0) -> Message:
         """Does what a failed command advises. Returns that command's last message."""
@@ -71,7 +130,8 @@ class Operator:
 
     def _take_advice(self, words: Words, at: Site | None, depth: int) -> Message:
         self.counts["advice_taken"] += 1
-        answer = self.once(*words, at=at)
+        answer = self.once(*(self._directory() if word == "DIRECTORY" else word for word in words),
+                           at=at)
         if answer.code != USAGE_ERROR:
             return self.follow(answer, at, depth + 1)
         is_only_named = " ".join(words) == commands.name_of(words)
@@ -88,7 +148,13 @@ class Operator:
         self._say(f"  {site.name}$ flotilla {shlex.join(words)}")
         self.has_run.add(commands.name_of(words))
         self.counts["commands"] += 1
+        self.habits.note_moment()
         message = self._execute(words, site, fatal_request, number, until)
+        self.habits.note_moment()
+        if message.code == 0 and words[:2] == ("ledger", "pause"):
+            self._paused.add(words[2])
+        if message.code == 0 and words[:2] in (abandoning.RESUME, ("ledger", "drop")):
+            self._paused.difference_update(words)
         self.counts["kills"] += self._last_was_killed
         if message.code:
             self._say("    killed" if message.was_killed else

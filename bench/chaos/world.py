@@ -11,22 +11,31 @@ import customers
 import flotilla
 import orders
 from crowd import Crowd
+from habits import Habits
 from late_proxy import Duplicates
 from operating import Operator
-from sites import FEED, Pair
+from sites import FEED, Pair, Site
 
 OLD_BATCHES, BATCH = 12, 10  # for each customer, so that a copy of the ledger takes several writes
 
 
+def open_accounts(site: Site) -> None:
+    """As the shop's program does whenever it starts."""
+    promos = map(card_orders.promo_of, customers.NAMES)
+    for account in orders.BANK, orders.SELLER, *customers.NAMES, *promos:
+        site.db.ledger(orders.LEDGER).open(account, "EUR",
+                                           floor=None if account == orders.BANK else 0)
+
+
 class World:
-    def __init__(self, seed: int, directory: pathlib.Path, safeguards: bool,
+    def __init__(self, seed: int, directory: pathlib.Path, safeguards: bool, habits: list[str],
                  say: Callable[[str], None]) -> None:
         self.safeguards, self.say = safeguards, say
         self.random = random.Random(seed)
         self.duplicates = Duplicates(seed)
         self.pair = Pair(directory, self.duplicates)
         self.crowd = Crowd(self.pair.new_client(), seed)
-        self.operator = Operator(self.pair, self.crowd, say)
+        self.operator = Operator(self.pair, self.crowd, Habits(habits, directory / "usual"), say)
         self.archived: set[str] = set()  # transfers whose entries may have left the statements
         self.reported: dict[str, flotilla.Account] = {}  # by the last audit
         self._numbers = itertools.count(1)
@@ -37,10 +46,7 @@ class World:
         primary.servers.admin("settings", "set", "retention", "1h")
         if self.safeguards:
             primary.servers.admin("settings", "set", "safeguards", "on")
-        promos = map(card_orders.promo_of, customers.NAMES)
-        for account in orders.BANK, orders.SELLER, *customers.NAMES, *promos:
-            primary.db.ledger(orders.LEDGER).open(account, "EUR",
-                                                  floor=None if account == orders.BANK else 0)
+        open_accounts(primary)
         self.pair.run_feed()
         self.pair.set_up_standby()
         for name in customers.NAMES * OLD_BATCHES:
