@@ -17,6 +17,7 @@
 #include "ledger/calls/unfinished.h"
 #include "ledger/calls/validate.h"
 #include "ledger/rows/catalog.h"
+#include "ledger/rows/traces.h"
 
 enum { TERMS, DATA, AVAILABLE, HELD, POSTED, ROWS };
 
@@ -345,14 +346,15 @@ static uint32_t own_rows(const struct ledger_call *call) {
 }
 
 static bool reads_entry(const struct ledger_call *call) {
-    return call->request->change.seals && ledger_catalog_is_on(call->env.cluster_version);
+    return (call->request->change.seals || call->passes_pause) &&
+           ledger_catalog_is_on(call->env.cluster_version);
 }
 
 /* False: the call is answered. */
 static bool passes_imports(struct ledger_call *call, const struct ledger_terms *before,
                            const struct range_row *rows) {
-    return !reads_entry(call) || before->state != LEDGER_IMPORTING ||
-           ledger_call_may_seal(call, &rows[own_rows(call)]);
+    return !call->request->change.seals || !reads_entry(call) ||
+           before->state != LEDGER_IMPORTING || ledger_call_may_seal(call, &rows[own_rows(call)]);
 }
 
 static void judge_change(struct ledger_call *call, const struct ledger_terms *before,
@@ -400,6 +402,16 @@ static bool can_be_frozen(const struct ledger_terms *terms) {
     return terms->state == LEDGER_OPEN || terms->state == LEDGER_FROZEN;
 }
 
+/* Books that were begun anew lack the old decisions, and the pause may precede their return. */
+static bool may_lack_decisions(struct ledger_call *call, const struct range_row *rows) {
+    const struct range_row *row = &rows[own_rows(call)];
+    struct ledger_catalog_entry entry;
+    if (!reads_entry(call) || row->version == 0) return false;
+    if (!ledger_catalog_decode(&call->arena, row->value, row->version, &entry)) return true;
+    const struct ledger_traces traces = ledger_traces_of(&call->arena, &entry);
+    return traces.awaits_undo || traces.drop_count > 0;
+}
+
 static void on_account(struct ledger_call *call, const struct router_reply *reply) {
     struct run *run = call->state;
     const struct slice id = call->request->id;
@@ -415,7 +427,8 @@ static void on_account(struct ledger_call *call, const struct router_reply *repl
     }
     if (ledger_call_has_id(call) && decision->version > 0)
         replay(call, decision);
-    else if (is_paused(call) && !(exists && can_be_frozen(&before)))
+    else if (is_paused(call) &&
+             (!exists || !can_be_frozen(&before) || may_lack_decisions(call, rows)))
         ledger_call_paused(call);
     else if (exists)
         judge_change(call, &before, rows);

@@ -197,6 +197,18 @@ Test(ledger_copier, a_freeze_passes_a_pause_and_lets_nothing_else_pass) {
     expect(make("transfer t ada:-1 bob:1"), "declined frozen ada;");
 }
 
+/* The repeat of an old freeze would be decided again, and would outlast the undo. */
+Test(ledger_copier, a_freeze_waits_in_a_dropped_ledger_that_has_begun_anew) {
+    book_the_past();
+    take_snapshot();
+    succeed(TASK(DROP));
+    make("open ada EUR");
+    succeed(TASK(PAUSE));
+    expect(make("freeze ada"), "unknown;");
+    succeed(TASK(GO_BACK));
+    expect(make("freeze ada"), "done;");
+}
+
 /* Once the repair has its claim, freezes wait. */
 Test(ledger_copier, a_freeze_stops_a_repair_that_has_not_seen_it) {
     book_the_past();
