@@ -181,7 +181,7 @@ int import_write_transfers(struct import_job *job);
 
 /* The trial. It waits for unfinished imports of the same accounts, and fails if one stays. */
 int import_try_in_turn(struct import_job *job);
-int import_begin_trace(struct import_job *job); /* once the accounts are open */
+int import_begin_trace(struct import_job *job); /* before the first account is opened */
 int import_end_trace(struct import_job *job);   /* once the ledger has all transfers */
 
 /* ---- join.c and restated.c ---- */

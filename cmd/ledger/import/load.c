@@ -217,8 +217,8 @@ int import_book_transfers(struct import_job *job) {
     if (exit_code == CMD_OK && job->load) exit_code = run_load(job);
     if (exit_code != CMD_OK || job->load) return exit_code;
     if (job->is_overtaken) exit_code = judge_again(job);
-    if (exit_code == CMD_OK) exit_code = import_open_accounts(job);
     if (exit_code == CMD_OK) exit_code = import_begin_trace(job);
+    if (exit_code == CMD_OK) exit_code = import_open_accounts(job);
     if (exit_code == CMD_OK) exit_code = import_write_transfers(job);
     return exit_code == CMD_OK ? import_end_trace(job) : exit_code;
 }
