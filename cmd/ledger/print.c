@@ -92,6 +92,7 @@ static void complain(const struct ledger_session *session, const struct ledger_r
                      int exit_code, bool is_of_id) {
     const int len = (int)reply->text.len;
     const char *text = (const char *)reply->text.data;
+    const bool is_stored = is_of_id && reply->transfer_count > 0;
     if (exit_code != ledger_exit_code(reply))
         common_complain_text(session->command,
                              "unknown whether an earlier run did it; this one did not: %.*s. %s "
@@ -101,7 +102,7 @@ static void complain(const struct ledger_session *session, const struct ledger_r
     else if (reply->result == LEDGER_DECLINED)
         common_complain_text(session->command, "declined%s: %.*s%s",
                              kv_decided_by(reply->replayed, NULL), len, text,
-                             is_of_id ? ". Nothing has moved, and this id is used up" : "");
+                             is_stored ? ". Nothing has moved, and this id is used up" : "");
     else
         (void)ledger_complain(session, reply); /* that is the exit code */
 }

@@ -111,6 +111,10 @@ class Commands(unittest.TestCase):
     def test_only_a_name_that_was_never_used_calls_a_transfer_undone(self) -> None:
         transfer = ("ledger", "transfer", "emptied", "fund", "bank=-50.00", "ada=50.00")
         self.flotilla(*transfer, code=1)
+        unchecked = ("ledger", "transfer", "emptied", "fund", "bank=-5", "ada=5", "--minor-units")
+        self.assertNotIn("used up", self.flotilla(*unchecked, code=1)[1])
+        self.assertIn("used up", self.ledger("transfer", "t", "bank=-5", "nobody=5",
+                                             "--minor-units", code=1))
         self.flotilla("ledger", "open", "emptied", "ada", "EUR")
         self.flotilla("ledger", "drop", "emptied", "--yes")
         self.flotilla(*transfer, "--timeout-ms", "500", code=4)
