@@ -44,11 +44,9 @@ static void append_draft(struct buf *out, const struct ledger_draft_report *draf
     if (draft->accounts > LEDGER_DRAFT_IDS_MAX)
         buf_printf(out, " and %" PRIu64 " more", draft->accounts - LEDGER_DRAFT_IDS_MAX);
     if (draft->given_up > 0)
-        buf_printf(out,
-                   "; an unfinished import is given up, and %" PRIu64
-                   " account%s what it has booked so far",
+        buf_printf(out, "; %" PRIu64 " account%s what an unfinished import has booked so far",
                    draft->given_up, draft->given_up == 1 ? " keeps" : "s keep");
-    else if (draft->unfinished > 0)
+    if (draft->unfinished > 0)
         buf_printf(out, "; that ends %" PRIu64 " unfinished import%s", draft->unfinished,
                    draft->unfinished == 1 ? "" : "s");
 }

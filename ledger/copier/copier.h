@@ -83,7 +83,7 @@ enum ledger_stage {
 struct ledger_draft_report {
     uint64_t accounts, transfers;
     uint64_t pinned;   /* accounts that stay, since transfers connect them to a sealed one */
-    uint64_t given_up; /* those of them that the operator has named, and an unfinished import too */
+    uint64_t given_up; /* accounts that stay, and that an unfinished import lets go of */
     uint64_t unfinished; /* imports that end, since none of their accounts awaits them any more */
     struct slice ids[LEDGER_DRAFT_IDS_MAX]; /* of the first accounts */
 };

@@ -145,19 +145,43 @@ void ledger_drafts_narrow(const struct ledger_drafts *drafts, struct arena *aren
     for (uint32_t i = 0; i < imports->count; i++) {
         struct ledger_import_trace trace = imports->traces[i];
         size_t count = 0;
+        bool has_given_up = false;
         for (struct ledger_draft_account *each = drafts->first; each; each = each->next) {
+            has_given_up |= is_given_up(each);
             if (each->is_chosen || is_given_up(each) ||
                 !ledger_import_trace_names(&trace, each->node.key))
                 continue;
             MEMORY_RESERVE(ids, cap, count + 1);
             ids[count++] = each->node.key;
         }
-        if (count == 0) continue;
+        /* A trace that goes on naming every account cannot let go of some, so it ends for all. */
+        const bool stays_wide = trace.accounts.len == 0 && count > LEDGER_TRACE_ACCOUNTS_MAX;
+        if (count == 0 || (stays_wide && has_given_up)) continue;
         trace.accounts = ledger_import_trace_accounts(arena, ids, count);
         imports->traces[kept++] = trace;
     }
     imports->count = kept;
     memory_free(ids);
+}
+
+/* `left` is what the discard leaves of `imports`. */
+static void report_imports(const struct ledger_drafts *drafts, const struct ledger_imports *imports,
+                           const struct ledger_imports *left) {
+    struct ledger_link *link = drafts->claim->link;
+    struct slice waiting = SLICE_EMPTY;
+    link->report.draft.unfinished = imports->count - left->count;
+    for (struct ledger_draft_account *each = drafts->first; each; each = each->next) {
+        if (each->is_chosen || is_given_up(each)) continue;
+        if (!ledger_imports_naming(left, each->node.key))
+            link->report.draft.given_up += ledger_imports_naming(imports, each->node.key) != NULL;
+        else if (waiting.len == 0)
+            waiting = each->node.key;
+    }
+    if (waiting.len > 0)
+        ledger_link_note(link,
+                         "an unfinished import still holds other accounts, such as %.*s; run it "
+                         "again, or name those in a discard too",
+                         LEDGER_SLICE(waiting));
 }
 
 void ledger_drafts_choose(struct ledger_drafts *drafts, const struct ledger_imports *imports,
@@ -172,7 +196,7 @@ void ledger_drafts_choose(struct ledger_drafts *drafts, const struct ledger_impo
     take_names(drafts, refusal);
     if (refusal->len == 0 && !is_continued(drafts)) choose_sets(drafts, imports, refusal);
     ledger_drafts_narrow(drafts, &drafts->scratch, &left);
-    report->unfinished = imports->count - left.count;
+    if (refusal->len == 0) report_imports(drafts, imports, &left);
     for (struct ledger_draft_account *each = drafts->first; each; each = each->next) {
         report->pinned += is_wanted(drafts, each) && root_of(each)->is_pinned;
         if (!each->is_chosen) continue;

@@ -78,12 +78,14 @@ void ledger_import_trace_explain(struct buf *out, const struct ledger_import_tra
         buf_printf(out, ", so account %.*s may lack transfers", (int)account.len,
                    (const char *)account.data);
     buf_printf(out,
-               ". If that command has stopped, run it again, or give it up with `flotilla ledger "
-               "discard %.*s",
+               ". If that command has stopped, run it again, which books only what is missing. A "
+               "discard instead deletes all unsealed imports of %s, also complete ones; see what "
+               "would go with `flotilla ledger discard %.*s",
+               account.len > 0 ? "this account and of those connected to it" : "the ledger",
                (int)ledger.len, (const char *)ledger.data);
     if (account.len > 0) buf_append_byte(out, ' ');
     buf_append(out, account);
-    buf_append_byte(out, '`');
+    buf_printf(out, " --dry-run`");
 }
 
 /* ---- the field ---- */

@@ -289,11 +289,14 @@ static const char *advice_on_refusals(const struct import_job *job) {
 }
 
 static void advise_on_draft(const struct import_job *job) {
-    common_complain_text(job->session->command,
-                         "an earlier import that is not sealed can be taken back with `flotilla "
-                         "ledger discard %.*s`. Then import the right files; for several of the "
-                         "same days, give each further one with --and FILE and its flags",
-                         IMPORT_TEXT(job->session->ledger));
+    common_complain_text(
+        job->session->command,
+        "to replace an earlier import that is not sealed, discard it. That deletes "
+        "all unsealed imports of the ledger, or of the accounts that you name and "
+        "those connected to them; see what would go with `flotilla ledger discard "
+        "%.*s --dry-run`. Then import the right files; for several of the same "
+        "days, give each further one with --and FILE and its flags",
+        IMPORT_TEXT(job->session->ledger));
 }
 
 static int judge(struct import_job *job) {

@@ -209,9 +209,51 @@ class Unfinished(unittest.TestCase):
         self.stop_import(self.file(2023))
         self.ledger("discard", "--yes", code=1)
         self.refusal("seal", "giro")
-        self.assertIn("is given up", self.ledger("discard", "giro", "--yes"))
+        self.assertIn("ends 1 unfinished import", self.ledger("discard", "giro", "--yes"))
         self.ledger("seal", "giro", "world")
         self.ledger("check")
+
+    def test_the_advice_tells_what_a_discard_deletes(self) -> None:
+        self.ledger("import", self.file(2022, 7), *GIRO)
+        self.stop_import(self.file(2023), batches=0)
+        advice = self.refusal("import", self.file(2024), *GIRO)
+        self.assertRegex(advice, "run it again.* deletes all unsealed imports.* also complete ones"
+                                 f".*`flotilla ledger discard {self.name} giro --dry-run`")
+        self.assertIn("would discard 7 transfers", self.ledger("discard", "giro", "--dry-run"))
+        self.assertRegex(self.ledger("import", self.file(2021, 1), *GIRO, code=1),
+                         "deletes all unsealed imports.* --dry-run`")
+
+    def import_pairs(self, pairs: int) -> None:
+        """Only giro cannot be deleted."""
+        self.ledger("import", self.file(2022, 1), *GIRO)
+        self.ledger("seal", "world")
+        path = self.directory / "pairs.csv"
+        path.write_text("date,from,to,amount\n" + "".join(
+            f"2023-01-01,a{number},b{number},1.00\n" for number in range(pairs)))
+        self.ledger("import", str(path), "--currency=EUR")
+
+    def test_a_discard_tells_of_the_accounts_that_go_on_waiting(self) -> None:
+        self.import_pairs(1)
+        path = self.directory / "later.csv"
+        path.write_text("date,from,to,amount\n2024-01-01,giro,shop,1.00\n2024-01-01,a0,b0,1.00\n")
+        found, _, error = cluster.run(["ledger", "import", self.name, str(path), "--currency=EUR",
+                                       "--timeout-ms", "60000", "--router", self.relay_address])
+        self.assertEqual(found, 5, error)
+        told = self.ledger("discard", "giro", "--yes")
+        self.assertIn("still holds other accounts, such as a0", told)
+        self.assertNotIn("that ends", told)
+        self.ledger("seal", "giro")
+        self.refusal("seal", "a0")
+
+    def test_an_import_into_very_many_accounts_is_given_up_as_a_whole(self) -> None:
+        self.import_pairs(1002)
+        wide = b"\1" + bytes(16) + b"\1\1\1\0"  # a trace that names every account (rows/imports.h)
+        request = pb.ImportTransfersRequest(ledger=self.name, draft=1, begins=wide)
+        self.assertEqual(self.send(request.SerializeToString()), grpc.StatusCode.OK)
+        self.assertIn("still holds other accounts", self.ledger("discard", "a0", "--yes"))
+        self.assertRegex(self.ledger("discard", "giro", "--yes"),
+                         "2003 accounts keep .* ends 1 unfinished import")
+        self.ledger("seal", "giro", "b1")
 
 
 if __name__ == "__main__":
