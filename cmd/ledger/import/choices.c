@@ -2,16 +2,26 @@
 
 #include <strings.h>
 
+#include "base/codec.h"
 #include "cmd/ledger/decimal.h"
 
 #define VALUES_MAX 12U
+#define VALUES_LISTED_MAX 5U /* with each of their subsets */
+#define MATCHES_SHOWN_MAX 8U
+#define OVERLAPS_MAX 1000U
+#define SORTER_MEMORY_BYTES (4U << 20)
 #define AMOUNT_WIDTH 17
 
-/* The rows with one value. */
-struct group {
-    struct slice value;
-    bool is_in_doubt;
-    txn_amount sum; /* what they add to the choice's account, if they are in doubt */
+/* The rows with one value are a group. Those of further values share the last two. */
+enum { OTHERS_IN_DOUBT = VALUES_MAX, OTHERS, GROUPS };
+#define ALL_GROUPS ((1U << GROUPS) - 1)
+
+/* Equal rows without ids, of which the ledger has some. Their ids count those that are chosen, so
+ * the ledger has the first ones of any choice. */
+struct overlap {
+    struct overlap *next;
+    txn_amount effect; /* of each */
+    uint64_t booked, rows[GROUPS];
 };
 
 struct import_choice {
@@ -20,10 +30,14 @@ struct import_choice {
     const char *why;
     bool (*is_in_doubt)(enum import_topic topic, struct slice value);
     const struct import_account *account; /* that of the first row in doubt */
-    struct group groups[VALUES_MAX];
-    size_t group_count;
-    bool has_more;       /* values than groups */
-    txn_amount doubtful; /* the sum of all rows in doubt */
+    struct slice values[VALUES_MAX];
+    size_t value_count;
+    bool has_more; /* values than those */
+    /* made up u8 ‖ id ‖ 0 for a booked transfer, or else group + 1 u8 ‖ movement */
+    struct import_sorter *rows;
+    txn_amount sums[GROUPS]; /* what the new rows add to the account, but for the overlaps */
+    struct overlap *overlaps;
+    size_t overlap_count;
 };
 
 void import_choices_add(struct import_job *job, struct import_clue clue, const char *why,
@@ -33,6 +47,7 @@ void import_choices_add(struct import_job *job, struct import_clue clue, const c
         if ((*end)->clue.column == clue.column) return;
     *end = arena_alloc(&job->session->arena, sizeof(**end));
     **end = (struct import_choice){.clue = clue, .why = why, .is_in_doubt = is_in_doubt};
+    (*end)->rows = import_sorter_new(SORTER_MEMORY_BYTES);
 }
 
 /* ---- sums ---- */
@@ -43,16 +58,14 @@ static bool is_same_value(struct slice a, struct slice b) {
            (a.len == 0 || strncasecmp((const char *)a.data, (const char *)b.data, a.len) == 0);
 }
 
-/* NULL: there are too many. */
-static struct group *group_of(struct import_job *job, struct import_choice *choice,
-                              struct slice value) {
-    for (size_t i = 0; i < choice->group_count; i++)
-        if (is_same_value(choice->groups[i].value, value)) return &choice->groups[i];
-    choice->has_more |= choice->group_count == VALUES_MAX;
-    if (choice->has_more) return NULL;
-    struct group *group = &choice->groups[choice->group_count++];
-    group->value = arena_copy(&job->session->arena, value);
-    return group;
+static size_t group_of(struct import_job *job, struct import_choice *choice, struct slice value,
+                       bool is_in_doubt) {
+    for (size_t i = 0; i < choice->value_count; i++)
+        if (is_same_value(choice->values[i], value)) return i;
+    choice->has_more |= choice->value_count == VALUES_MAX;
+    if (choice->has_more) return is_in_doubt ? OTHERS_IN_DOUBT : OTHERS;
+    choice->values[choice->value_count] = arena_copy(&job->session->arena, value);
+    return choice->value_count++;
 }
 
 /* Amounts that overflow are refused, and then no sum is shown. */
@@ -69,66 +82,181 @@ static txn_amount effect_on(const struct import_job *job, const struct import_ac
     return effect;
 }
 
-void import_choices_take(struct import_job *job, const struct import_movement *movement) {
-    for (struct import_choice *choice = job->choices; choice; choice = choice->next) {
-        const struct slice value = import_reader_field(&job->reader, choice->clue.column);
-        struct group *group = group_of(job, choice, value);
-        if (!choice->is_in_doubt(job->reader.topics[choice->clue.column], value)) continue;
-        if (!choice->account) choice->account = movement->account;
-        const txn_amount effect = effect_on(job, choice->account, movement);
-        add(&choice->doubtful, effect);
-        if (!group) continue;
-        group->is_in_doubt = true;
-        add(&group->sum, effect);
+/* Without a movement, it says that the ledger has a transfer with that id. */
+static int add_record(const struct import_job *job, struct import_choice *choice, bool is_made_up,
+                      struct slice id, size_t group, const struct import_movement *movement) {
+    struct buf record = {0}, row = {0}, error = {0};
+    if (movement) import_movement_encode(job, movement, &row);
+    encode_u8(&record, is_made_up);
+    encode_bytes(&record, id);
+    encode_u8(&record, movement ? (uint8_t)(group + 1) : 0);
+    encode_bytes(&record, slice_from_buf(&row));
+    const enum status status = import_sorter_add(choice->rows, slice_from_buf(&record), &error);
+    buf_done(&record);
+    buf_done(&row);
+    return status == STATUS_OK ? CMD_OK : import_job_fail_take(job, &error);
+}
+
+int import_choices_take(struct import_job *job, const struct import_movement *movement) {
+    int exit_code = CMD_OK;
+    for (struct import_choice *each = job->choices; each && exit_code == CMD_OK;
+         each = each->next) {
+        const struct slice value = import_reader_field(&job->reader, each->clue.column);
+        const bool is_in_doubt = each->is_in_doubt(job->reader.topics[each->clue.column], value);
+        if (is_in_doubt && !each->account) each->account = movement->account;
+        exit_code = add_record(job, each, movement->is_id_made_up, movement->id,
+                               group_of(job, each, value, is_in_doubt), movement);
     }
+    return exit_code;
+}
+
+/* A transfer does not tell whether its id is made up, so it counts in both forms. */
+static int take_booked(void *ctx, const struct import_transfer *transfer, uint64_t number) {
+    const struct import_job *job = ctx;
+    const struct slice id = transfer->content.id;
+    struct slice stem = id; /* without its number among equal rows */
+    int exit_code = CMD_OK;
+    if (!import_job_is_there(job, number)) return CMD_OK;
+    while (stem.len > 0 && stem.data[--stem.len] != '-')
+        continue;
+    for (struct import_choice *each = job->choices; each && exit_code == CMD_OK;
+         each = each->next) {
+        exit_code = add_record(job, each, false, id, 0, NULL);
+        if (exit_code == CMD_OK) exit_code = add_record(job, each, true, stem, 0, NULL);
+    }
+    return exit_code;
+}
+
+static uint64_t chosen_rows(const struct overlap *overlap, unsigned chosen) {
+    uint64_t count = 0;
+    for (size_t i = 0; i < GROUPS; i++)
+        if (chosen >> i & 1) count += overlap->rows[i];
+    return count;
+}
+
+/* After the records of one id. */
+static void end_id(struct import_job *job, struct import_choice *choice, struct overlap *equal) {
+    if (chosen_rows(equal, ALL_GROUPS) > equal->booked && ++choice->overlap_count <= OVERLAPS_MAX) {
+        equal->next = choice->overlaps;
+        choice->overlaps = arena_alloc(&job->session->arena, sizeof(*equal));
+        *choice->overlaps = *equal;
+    }
+    *equal = (struct overlap){0};
+}
+
+static int sum_up(struct import_job *job, struct import_choice *choice) {
+    struct buf error = {0}, last_id = {0};
+    struct overlap equal = {0};
+    struct slice record;
+    bool was_made_up = false;
+    enum status status = import_sorter_rewind(choice->rows, &error);
+    while (status == STATUS_OK &&
+           (status = import_sorter_next(choice->rows, &error, &record)) == STATUS_OK) {
+        struct decoder in = decoder_make(record);
+        const bool is_made_up = decode_u8(&in);
+        const struct slice id = decode_bytes(&in);
+        const size_t tag = decode_u8(&in);
+        if (is_made_up != was_made_up || !slice_equal(id, slice_from_buf(&last_id)))
+            end_id(job, choice, &equal);
+        was_made_up = is_made_up;
+        buf_assign(&last_id, id);
+        equal.booked += tag == 0;
+        if (tag == 0) continue;
+        const struct import_movement movement = import_movement_decode(job, decode_bytes(&in));
+        equal.effect = effect_on(job, choice->account, &movement);
+        if (equal.booked == 0)
+            add(&choice->sums[tag - 1], equal.effect);
+        else if (is_made_up)
+            equal.rows[tag - 1]++;
+    }
+    end_id(job, choice, &equal);
+    buf_done(&last_id);
+    return status == STATUS_IO ? import_job_fail_take(job, &error) : CMD_OK;
+}
+
+/* `chosen` has a bit for each group. */
+static txn_amount added_by(const struct import_choice *choice, unsigned chosen) {
+    txn_amount sum = 0;
+    for (size_t i = 0; i < GROUPS; i++)
+        if (chosen >> i & 1) add(&sum, choice->sums[i]);
+    for (const struct overlap *each = choice->overlaps; each; each = each->next) {
+        const uint64_t rows = chosen_rows(each, chosen);
+        if (rows > each->booked) add(&sum, each->effect * (txn_amount)(rows - each->booked));
+    }
+    return sum;
+}
+
+static txn_amount closing_with(const struct import_choice *choice, unsigned chosen) {
+    return choice->account->posted - added_by(choice, ALL_GROUPS) + added_by(choice, chosen);
 }
 
 /* ---- the refusal ---- */
 
-/* `left_out` has a bit for each group. */
 static void show(const struct import_job *job, const struct import_choice *choice,
-                 unsigned left_out) {
-    txn_amount closing = choice->account->posted;
-    struct buf amount = {0}, flags = {0}, word = {0};
-    for (size_t i = 0; i < choice->group_count; i++) {
-        if (left_out >> i & 1) {
-            closing -= choice->groups[i].sum;
-            continue;
-        }
+                 txn_amount amount, const char *label, unsigned flagged) {
+    struct buf number = {0}, flags = {0}, word = {0};
+    for (size_t i = 0; i < choice->value_count; i++) {
+        if (!(flagged >> i & 1)) continue;
         buf_assign(&word, job->reader.header[choice->clue.column]);
         buf_append_byte(&word, '=');
-        buf_append(&word, choice->groups[i].value);
+        buf_append(&word, choice->values[i]);
         buf_printf(&flags, " --only");
         import_append_shell_word(&flags, slice_from_buf(&word));
     }
-    ledger_decimal_append(&amount, closing, choice->account->terms.decimals);
-    if (flags.len > 0)
-        common_complain_text(job->session->command, "%*s with%s", AMOUNT_WIDTH, buf_text(&amount),
-                             buf_text(&flags));
-    buf_done(&amount);
+    ledger_decimal_append(&number, amount, choice->account->terms.decimals);
+    common_complain_text(job->session->command, "%*s %s%.*s", AMOUNT_WIDTH, buf_text(&number),
+                         label, IMPORT_TEXT(slice_from_buf(&flags)));
+    buf_done(&number);
     buf_done(&flags);
     buf_done(&word);
 }
 
-static void show_each(const struct import_job *job, const struct import_choice *choice) {
-    unsigned doubted = 0;
-    show(job, choice, 0);
-    for (size_t i = 0; i < choice->group_count; i++) {
-        if (!choice->groups[i].is_in_doubt) continue;
-        show(job, choice, 1U << i);
-        doubted |= 1U << i;
-    }
-    if (__builtin_popcount(doubted) > 1) show(job, choice, doubted);
+static void show_subsets(const struct import_job *job, const struct import_choice *choice) {
+    for (unsigned chosen = 1; chosen < 1U << choice->value_count; chosen++)
+        show(job, choice, closing_with(choice, chosen), "with", chosen);
 }
 
-static void show_extremes(const struct import_job *job, const struct import_choice *choice) {
-    const struct import_account *account = choice->account;
-    struct buf text = {0};
-    ledger_decimal_append(&text, account->posted, account->terms.decimals);
-    buf_printf(&text, " with all rows (--ignore-column), and ");
-    ledger_decimal_append(&text, account->posted - choice->doubtful, account->terms.decimals);
-    common_complain_text(job->session->command, "    %s without any such rows", buf_text(&text));
-    buf_done(&text);
+static void show_sums(const struct import_job *job, const struct import_choice *choice) {
+    show(job, choice, closing_with(choice, 0), "without any new row, plus", 0);
+    for (size_t i = 0; i < choice->value_count; i++)
+        show(job, choice, added_by(choice, 1U << i), "for", 1U << i);
+    if (choice->has_more) {
+        show(job, choice, added_by(choice, 1U << OTHERS_IN_DOUBT), "for other values in doubt", 0);
+        show(job, choice, added_by(choice, 1U << OTHERS), "for all the rest", 0);
+    }
+    if (choice->overlaps)
+        common_complain_text(job->session->command,
+                             "some rows equal booked ones, so these sums may not add up; check "
+                             "your choice with --dry-run");
+}
+
+static void show_matches(const struct import_job *job, const struct import_choice *choice) {
+    const char *command = job->session->command;
+    const struct slice column = job->reader.header[choice->clue.column];
+    txn_amount stated;
+    unsigned count = 0;
+    if (ledger_decimal_parse(job->closing_balance, choice->account->terms.decimals, &stated) !=
+        LEDGER_DECIMAL_OK) {
+        common_complain_text(command, "--closing-balance is not written like these amounts");
+        return;
+    }
+    if (choice->has_more) {
+        common_complain_text(command, "'%.*s' has too many values to try for --closing-balance",
+                             IMPORT_TEXT(column));
+        return;
+    }
+    for (unsigned chosen = 1; chosen < 1U << choice->value_count; chosen++) {
+        if (closing_with(choice, chosen) != stated) continue;
+        if (count++ == 0) common_complain_text(command, "--closing-balance is met by");
+        if (count <= MATCHES_SHOWN_MAX) show(job, choice, stated, "with", chosen);
+    }
+    if (count > MATCHES_SHOWN_MAX)
+        common_complain_text(command, "and by %u more choices", count - MATCHES_SHOWN_MAX);
+    if (count == 0)
+        common_complain_text(command,
+                             "no choice by '%.*s' alone meets --closing-balance; check the signs, "
+                             "the fees and --opening-balance too",
+                             IMPORT_TEXT(column));
 }
 
 static void refuse(struct import_job *job, const struct import_choice *choice, bool has_balances) {
@@ -137,28 +265,39 @@ static void refuse(struct import_job *job, const struct import_choice *choice, b
                       IMPORT_TEXT(job->reader.header[choice->clue.column]),
                       IMPORT_TEXT(choice->clue.value), choice->why,
                       job->account ? ", and give the bank's balance as --closing-balance" : "");
-    if (!has_balances || !choice->account) return;
+    if (!has_balances || !choice->account || choice->overlap_count > OVERLAPS_MAX) return;
     common_complain_text(job->session->command, "the closing balance of account %.*s%s would be",
                          IMPORT_TEXT(choice->account->node.key),
                          job->is_one_of_several ? ", without the other files," : "");
-    if (choice->has_more)
-        show_extremes(job, choice);
+    if (choice->value_count <= VALUES_LISTED_MAX)
+        show_subsets(job, choice);
     else
-        show_each(job, choice);
+        show_sums(job, choice);
+    if (job->closing_balance.len > 0) show_matches(job, choice);
 }
 
-/* The rows that the ledger has already must not count twice. */
-static int count_all_rows(struct import_job *job) {
+/* The rows that the ledger has already stay booked, whatever the choice. */
+static int count_new_rows(struct import_job *job) {
+    bool has_accounts = false;
     for (size_t i = 0; i < job->account_count; i++)
-        if (job->accounts[i]->exists) return import_try_transfers(job);
-    return import_count_as_new(job);
+        has_accounts |= job->accounts[i]->exists;
+    int exit_code = has_accounts ? import_try_transfers(job) : import_count_as_new(job);
+    if (exit_code == CMD_OK) exit_code = import_job_each_transfer(job, take_booked, job);
+    for (struct import_choice *each = job->choices; each && exit_code == CMD_OK; each = each->next)
+        if (each->account) exit_code = sum_up(job, each);
+    return exit_code;
 }
 
 int import_choices_refuse(struct import_job *job, int exit_code) {
-    if (exit_code == CMD_OK && job->refused == 0) exit_code = count_all_rows(job);
-    if (exit_code != CMD_OK && exit_code != CMD_FAILED) return exit_code;
-    const bool has_balances = exit_code == CMD_OK && job->refused == 0;
-    for (const struct import_choice *choice = job->choices; choice; choice = choice->next)
-        refuse(job, choice, has_balances);
-    return CMD_FAILED;
+    if (exit_code == CMD_OK && job->refused == 0) exit_code = count_new_rows(job);
+    if (exit_code == CMD_OK || exit_code == CMD_FAILED) {
+        const bool has_balances = exit_code == CMD_OK && job->refused == 0;
+        for (const struct import_choice *choice = job->choices; choice; choice = choice->next)
+            refuse(job, choice, has_balances);
+        exit_code = CMD_FAILED;
+    }
+    for (struct import_choice *choice = job->choices; choice; choice = choice->next)
+        import_sorter_free(choice->rows);
+    job->choices = NULL;
+    return exit_code;
 }

@@ -385,11 +385,33 @@ bool import_clues_judge(const struct import_clues *clues) {
     return clues->job->refused == refused;
 }
 
+static bool is_whole_amount(struct slice text, const struct import_row *row) {
+    static const enum import_role roles[] = {IMPORT_AMOUNT, IMPORT_DEBIT, IMPORT_CREDIT};
+    struct import_number fee, amount;
+    if (!import_number_parse(text, &fee)) return false;
+    for (size_t i = 0; i < sizeof(roles) / sizeof(*roles); i++)
+        if (row->fields[roles[i]].len > 0 && import_row_number(row, roles[i], &amount) &&
+            slice_equal(fee.digits, amount.digits))
+            return true;
+    return false;
+}
+
+struct import_clue import_clues_leg_fee(const struct import_job *job,
+                                        const struct import_row *row) {
+    for (size_t i = 0; job->leg_fee.line > 0 && i < job->reader.header_count; i++) {
+        if (job->reader.topics[i] != IMPORT_ABOUT_FEE) continue;
+        const struct slice value = import_reader_field(&job->reader, i);
+        if (scan_has_nonzero_digit(value) && !is_whole_amount(value, row))
+            return (struct import_clue){i, row->line, value};
+    }
+    return (struct import_clue){0};
+}
+
 void import_clues_judge_leg_fee(struct import_job *job) {
     const struct import_clue fee = job->leg_fee;
     if (fee.line == 0 || job->refused > 0) return;
-    if (!job->has_third_leg) {
-        refuse_clue(job, fee, on_fee);
+    if (job->lost_fee.line > 0) {
+        refuse_clue(job, job->lost_fee, on_fee);
         return;
     }
     common_complain_text(job->session->command,

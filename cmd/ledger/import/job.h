@@ -111,7 +111,7 @@ struct import_job {
     uint64_t unselected_rows;
     struct import_choice *choices; /* which the user must make (choices.h); NULL: none */
     struct import_clue leg_fee;    /* a fee beside a leg, which no flag books */
-    bool has_third_leg;            /* some transfer has more than two rows */
+    struct import_clue lost_fee;   /* one of those, whose transfer has no leg for it */
     bool has_opening;              /* among its transfers */
     bool has_closing;
     txn_amount closing; /* what the balance column implies for the time after the last row */
@@ -219,6 +219,7 @@ struct import_movement {
     txn_amount fee;        /* `other` pays it too, to the account of the fees */
     uint64_t day_start_ms; /* 0: the row has a time */
     bool is_opening;       /* the amount is the balance with which `account` begins */
+    struct import_clue leg_fee; /* a row that has one is kept even if it moves nothing */
 };
 
 struct import_transfer {

@@ -203,18 +203,29 @@ class Styles(unittest.TestCase):
         for pair in ("Paid", "Void"), ("", "Void"), ("Approved", "Declined"):
             self.assertIn("may never have moved", self.refusal(notes(*pair)))
 
-    def choices(self, text: str) -> dict[str, list[str]]:
+    def test_each_transfer_needs_room_for_its_own_fee(self) -> None:
+        legs = ("id,date,account,amount,fee\n2,2024-01-01,bank,-50.00,\n"
+                "2,2024-01-01,ada,49.00,1.00\n2,2024-01-01,fees,1.00,\n"
+                "{0},2024-01-02,bank,-2.00,\n{0},2024-01-02,ada,2.00,{1}\n").format
+        for name in 1, 3:
+            self.assertRegex(self.refusal(legs(name, "0.30")), "line 6: .*'0.30'.* would be lost")
+            self.assertIn("line 7", self.refusal(legs(name, f"\n{name},2024-01-02,ada,0.00,0.30")))
+            for fee in "", "0.00", "2.00":  # the last transfer is nothing but its fee
+                self.assertEqual(self.closing(legs(name, fee))["ada"], 5100)
+
+    def choices(self, text: str, *more: str) -> dict[str, list[str]]:
         """The flags for each closing balance that the refusal shows."""
-        shown = re.findall(r"(-?\d+\.\d\d) with (--only .*)", self.refusal(text, *GIRO))
+        shown = re.findall(r"(-?\d+\.\d\d) with (--only .*)", self.refusal(text, *GIRO, *more))
         return {closing: shlex.split(flags) for closing, flags in shown}
 
     def test_each_choice_of_rows_gives_the_balance_that_was_shown(self) -> None:
         rows = ("Date,Amount,{}\n2024-03-01,100.00,{}\n2024-03-02,-30.00,{}\n"
                 "2024-03-03,-5.00,{}\n").format
+        every = {100, -30, -5, 70, 95, -35, 65}
         for text, expected in [
-                (rows("Status", "Completed", "Pending", "\"Won't, say\""), {65, 95, 70, 100}),
-                (rows("Info", "Booked", "Pending", ""), {65, 95}),
-                (rows("Status", "Completed", "Pending", "PENDING"), {65, 100}),
+                (rows("Status", "Completed", "Pending", "\"Won't, say\""), every),
+                (rows("Info", "Booked", "Pending", ""), every),
+                (rows("Status", "Completed", "Pending", "PENDING"), {65, 100, -35}),
                 (rows("State", "Approved", "Reversed", "Approved"), {65, 95, -30})]:
             choices = self.choices(text)
             self.assertEqual(set(choices), {f"{closing}.00" for closing in expected})
@@ -226,10 +237,34 @@ class Styles(unittest.TestCase):
         many = "Date,Amount,Status\n2024-03-01,50.00,Paid\n" + "".join(
             f"2024-03-02,1.00,S{number}\n" for number in range(20))
         self.assertRegex(self.refusal(many, *GIRO, "--unmarked=credit"),
-                         "70.00 with all rows.* 50.00 without")
+                         "(?s)50.00 for --only 'Status=Paid'.* 9.00 for other values in doubt")
+        self.assertIn("too many values",
+                      self.refusal(many, *GIRO, "--unmarked=credit", "--closing-balance=50.00"))
         self.load("Date,Amount\n2024-02-01,1000.00\n2024-03-01,100.00\n", *GIRO)
         self.assertEqual(set(self.choices(rows("Status", "Paid", "Pending", "Paid"))),
-                         {"1065.00", "1095.00"})
+                         {"1065.00", "1095.00", "1070.00"})
+
+    def test_the_choices_that_meet_the_stated_balance_are_named(self) -> None:
+        rows = ("Date,Amount,Status\n2024-03-01,100.00,Completed\n2024-03-02,-1.00,Pending\n"
+                "2024-03-03,-2.00,Denied\n2024-03-04,-4.00,\n2024-03-05,-8.00,On hold\n")
+        self.assertEqual(len(self.choices(rows)), 31)
+        rows += "2024-03-06,-1.00,Failed\n"
+        self.assertIn("-4.00 for --only 'Status='", self.refusal(rows, *GIRO))
+        self.assertEqual(
+            re.findall("99.00 with (.*)", self.refusal(rows, *GIRO, "--closing-balance=99.00")),
+            [f"--only 'Status=Completed' --only 'Status={one}'" for one in ("Pending", "Failed")])
+        self.assertIn("no choice by 'Status'", self.refusal(rows, *GIRO, "--closing-balance=7.00"))
+        self.assertEqual(self.ledger("accounts").stdout, "")
+
+    def test_a_choice_does_not_take_back_booked_rows(self) -> None:
+        rows = ("Date,Amount,Status\n2024-03-01,100.00,Completed\n2024-03-02,-30.00,Pending\n"
+                "2024-03-03,-5.00,Pending\n")
+        self.load(rows, *GIRO, "--ignore-column=Status")
+        rows += "2024-03-03,-5.00,Completed\n2024-03-04,-1.00,Completed\n"
+        choices = self.choices(rows)
+        self.assertEqual(set(choices), {"64.00", "65.00", "59.00"})
+        for closing, flags in choices.items():
+            self.load(rows, *GIRO, *flags, "--dry-run", f"--closing-balance={closing}")
 
     def test_nothing_is_written_unless_the_stated_balance_is_met(self) -> None:
         march, april = "date,amount\n2024-03-01,9.00\n", "date,amount\n2024-04-01,-12.00\n"
