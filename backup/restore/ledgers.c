@@ -106,6 +106,21 @@ bool backup_ledgers_note(struct backup_ledgers *ledgers, const struct range_expo
     return true;
 }
 
+bool backup_ledgers_note_absent(struct backup_ledgers *ledgers) {
+    const struct backup_restore_config *config = &ledgers->state->config;
+    struct slice name;
+    ASSERT(!ledgers->copier);
+    if (!slice_equal(config->prefix, config->into) || !ledger_of_key(config->into, &name))
+        return false;
+    ledgers->copier = copier_new(ledgers);
+    ledger_copier_add(ledgers->copier, name, LEDGER_EARLIER_UNKNOWN);
+    return true;
+}
+
+uint64_t backup_ledgers_dropped_moment(const struct backup_ledgers *ledgers) {
+    return ledgers->copier ? ledger_copier_report(ledgers->copier)->dropped_moment : 0;
+}
+
 /* In proportion to the rows, of which a repair may have more than its source. */
 static uint64_t bytes_passed(const struct backup_ledgers *ledgers) {
     const uint64_t rows = ledgers->written + ledgers->kept;

@@ -25,6 +25,10 @@ struct backup_ledgers {
 void backup_ledgers_widen(struct backup_restoring *state);
 /* Takes each row of the rehearsal, under its new key. False: that lies in no ledger. */
 bool backup_ledgers_note(struct backup_ledgers *ledgers, const struct range_export_row *row);
+/* For a prefix without rows, so that the copier looks for a drop. False: it names no ledger. */
+bool backup_ledgers_note_absent(struct backup_ledgers *ledgers);
+/* Once they are judged: the moment that undoes the drop of one that the backup lacks, or 0. */
+uint64_t backup_ledgers_dropped_moment(const struct backup_ledgers *ledgers);
 bool backup_ledgers_poll(struct backup_ledgers *ledgers, enum ledger_stage stage);
 void backup_ledgers_done(struct backup_ledgers *ledgers);
 

@@ -1,5 +1,7 @@
 #include "backup/restore/prefix.h"
 
+#include <inttypes.h>
+
 #include "backup/archive/runs.h"
 #include "backup/restore/history.h"
 #include "backup/restore/ledgers.h"
@@ -129,6 +131,22 @@ static void take_row(struct backup_prefix *prefix, struct range_export_row row) 
         send_batch(prefix);
 }
 
+static void fail_as_empty(struct backup_prefix *prefix) {
+    const uint64_t dropped = backup_ledgers_dropped_moment(&prefix->ledgers);
+    if (dropped > 0)
+        backup_restoring_fail(prefix->state, STATUS_NOT_FOUND,
+                              "the ledger had no rows at that moment, and was dropped; to undo the "
+                              "drop, give --at %" PRIu64,
+                              dropped);
+    else if (prefix->ledgers.rows > 0)
+        backup_restoring_fail(prefix->state, STATUS_NOT_FOUND,
+                              "the ledger had no rows at that moment; if it was deleted, give --at "
+                              "with a moment before that");
+    else
+        backup_restoring_fail(prefix->state, STATUS_NOT_FOUND,
+                              "no key had this prefix at that moment; check --prefix and --at");
+}
+
 static void end_pass(struct backup_prefix *prefix) {
     struct backup_restoring *state = prefix->state;
     backup_merge_free(prefix->merge);
@@ -137,9 +155,8 @@ static void end_pass(struct backup_prefix *prefix) {
         send_batch(prefix);
     } else if (state->report.rehearsed_bytes > 0) {
         state->report.expected_bytes = state->report.rehearsed_bytes;
-    } else {
-        backup_restoring_fail(state, STATUS_NOT_FOUND,
-                              "no key had this prefix at that moment; check --prefix and --at");
+    } else if (!backup_ledgers_note_absent(&prefix->ledgers)) {
+        fail_as_empty(prefix);
     }
 }
 
@@ -156,10 +173,8 @@ static bool begin_writing(struct backup_prefix *prefix) {
     struct backup_restoring *state = prefix->state;
     if (state->report.over || !backup_history_begin(&prefix->history)) return false;
     if (!backup_ledgers_poll(&prefix->ledgers, LEDGER_STAGE_JUDGE)) return false;
-    if (has_only_marker(prefix)) {
-        backup_restoring_fail(state, STATUS_NOT_FOUND,
-                              "the ledger had no rows at that moment; if it was deleted, give --at "
-                              "with a moment before that");
+    if (state->report.rehearsed_bytes == 0 || has_only_marker(prefix)) {
+        fail_as_empty(prefix);
         return false;
     }
     state->report.begun = true;

@@ -119,6 +119,7 @@ static bool promises_renewals(const struct ledger_claim *claim, enum ledger_mark
 static bool is_torn(const struct ledger_claim *claim, enum ledger_marker_kind kind) {
     const struct ledger_copier_config *config = &claim->link->config;
     if (!ledger_marker_leaves_whole(kind) && kind != LEDGER_MARKER_DISCARD) return false;
+    if (claim->regains_tear && kind == LEDGER_MARKER_PAUSED) return true;
     if (config->marks_torn) return config->cluster_version >= LEDGER_MARKER_TORN_CLUSTER_VERSION;
     return claim->version > 0 ? claim->written.is_torn : claim->found.is_torn;
 }

@@ -23,6 +23,7 @@ struct ledger_claim {
     /* ---- of the catalog entry, if the task consults it ---- */
     struct ledger_traces traces; /* as the last look has found them */
     bool has_entry;
+    bool regains_tear;                 /* the run undoes the drop of torn books */
     bool are_traces_changed;           /* between two looks */
     struct ledger_catalog_entry entry; /* as it was read for the next write */
     bool is_entry_read;

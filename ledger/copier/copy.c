@@ -41,7 +41,12 @@ static enum ledger_step judge_source(struct ledger_copier *copier, struct ledger
 static enum ledger_step judge_new_copy(struct ledger_copier *copier, struct ledger_job *job) {
     const struct ledger_copier_config *config = &copier->link->config;
     const struct slice ledger = job->claim.ledger;
-    if (copier->walk.rows == 0 && !job->is_committed) return LEDGER_STEP_OVER;
+    const struct ledger_traces *traces = &job->claim.traces;
+    if (copier->walk.rows == 0 && !job->is_committed) {
+        if (traces->drop_count > 0)
+            copier->link->report.dropped_moment = traces->drops[traces->drop_count - 1].moment;
+        return LEDGER_STEP_OVER;
+    }
     if (ledger_source_fault(copier, job)) return ledger_source_refuse(copier, job);
     if (job->is_committed && job->claim.found.source != job->checksum) {
         buf_printf(&copier->refusal, "a copy from another source or moment has begun: ");

@@ -74,6 +74,14 @@ const struct ledger_plan_row ledger_plan_pause[] = {
 
 /* ---- resume ---- */
 
+/* One flag consents to all, so each refusal that offers it tells of the drops too. */
+static void add_drops(struct buf *out, const struct ledger_claim *claim) {
+    if (claim->traces.drop_count == 0) return;
+    buf_printf(out, ". It was dropped, so old ids could pay again. ");
+    ledger_drop_explain(out, claim, &claim->traces);
+    buf_printf(out, ". Give --accept-damage only if the dropped books shall stay lost");
+}
+
 static enum ledger_step look_to_resume(struct ledger_copier *copier, struct ledger_job *job) {
     if (!ledger_job_look(job)) return LEDGER_STEP_WAIT;
     const enum ledger_marker_kind found = job->claim.found.kind;
@@ -81,33 +89,57 @@ static enum ledger_step look_to_resume(struct ledger_copier *copier, struct ledg
     if (job->is_committed && found != LEDGER_MARKER_UNKNOWN)
         return ledger_step_refuse_marker(copier, job);
     if (copier->link->config.accepts_damage) return LEDGER_STEP_OPEN;
+    if (!job->claim.found.is_torn) return LEDGER_STEP_NEXT;
     /* Books that have lost whole transfers can pass the check. */
-    return job->claim.found.is_torn ? ledger_step_refuse_marker(copier, job) : LEDGER_STEP_NEXT;
+    ledger_marker_explain(&copier->refusal, job->claim.ledger, &job->claim.found);
+    add_drops(&copier->refusal, &job->claim);
+    return ledger_step_give_up(copier, job);
 }
 
 static enum ledger_step check_to_resume(struct ledger_copier *copier, struct ledger_job *job) {
-    const enum ledger_step next = ledger_step_check(
-        copier, job,
-        "repair it with go-back or a restore, or open it as it is with --accept-damage");
-    if (next != LEDGER_STEP_NEXT || !job->claim.traces.awaits_undo) return next;
-    buf_printf(&copier->refusal,
-               "the ledger %.*s was paused as deleted, and nothing has come back since, so old ids "
-               "could pay again. ",
-               LEDGER_SLICE(job->claim.ledger));
-    if (job->claim.traces.drop_count > 0)
-        ledger_drop_explain(&copier->refusal, &job->claim);
-    else
-        buf_printf(&copier->refusal,
-                   "Go back to the last moment before the deletion, or restore that");
-    return ledger_step_refuse(copier, job, ". To open it as it is, give --accept-damage");
+    const struct ledger_claim *claim = &job->claim;
+    struct buf advice = {0};
+    buf_printf(&advice,
+               "repair it with go-back or a restore, or open it as it is with --accept-damage");
+    add_drops(&advice, claim);
+    const enum ledger_step next = ledger_step_check(copier, job, buf_text(&advice));
+    buf_done(&advice);
+    if (next != LEDGER_STEP_NEXT) return next;
+    if (claim->traces.drop_count > 0) {
+        buf_printf(&copier->refusal, "the ledger %.*s stays paused", LEDGER_SLICE(claim->ledger));
+        add_drops(&copier->refusal, claim);
+        return ledger_step_give_up(copier, job);
+    }
+    if (!claim->traces.awaits_undo) return next;
+    return ledger_step_refuse(copier, job,
+                              "the ledger %.*s was paused as deleted, and nothing has come back "
+                              "since, so old ids could pay again. Go back to the last moment "
+                              "before the deletion, or restore that. To open it as it is, give "
+                              "--accept-damage",
+                              LEDGER_SLICE(claim->ledger));
+}
+
+static void forget_drops(struct ledger_copier *copier, struct ledger_job *job) {
+    struct ledger_traces *traces = ledger_job_copy_traces(copier, job);
+    ASSERT(copier->link->config.accepts_damage);
+    ledger_recall_tell_of_drop(&job->claim, traces);
+    ledger_link_note(copier->link,
+                     "ledger %.*s: --accept-damage consents to this, so no later command names "
+                     "those moments",
+                     LEDGER_SLICE(job->claim.ledger));
+    traces->awaits_undo = false;
+    traces->drop_count = 0;
+    job->opened_traces = traces;
 }
 
 /* A resume claims nothing. It deletes the marker that it has judged. */
 static enum ledger_step open_to_resume(struct ledger_copier *copier, struct ledger_job *job) {
     if (ledger_step_begins(copier)) {
         job->claim.version = job->judged_version;
-        job->opened_traces = with_undo(copier, job, false);
-        ledger_recall_tell_of_drop(&job->claim, &job->claim.traces);
+        if (job->claim.traces.drop_count > 0)
+            forget_drops(copier, job);
+        else
+            job->opened_traces = with_undo(copier, job, false);
     }
     return ledger_step_release(copier, job, LEDGER_MARKER_NONE);
 }
@@ -169,6 +201,7 @@ static enum ledger_step claim_to_drop(struct ledger_copier *copier, struct ledge
 static void note_drop(struct ledger_copier *copier, struct ledger_job *job) {
     struct ledger_traces *traces = ledger_job_copy_traces(copier, job);
     copier->drop.moment = drop_marker(job).moment;
+    copier->drop.was_torn = job->claim.found.is_torn;
     ledger_traces_add_drop(traces, copier->drop);
     job->committed_traces = traces;
 }

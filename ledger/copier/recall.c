@@ -79,9 +79,17 @@ static void explain_undo(struct buf *out, const struct ledger_claim *claim, uint
                    LEDGER_SLICE(claim->ledger), moment, moment);
 }
 
-void ledger_drop_explain(struct buf *out, const struct ledger_claim *claim) {
-    ASSERT_CMP(claim->traces.drop_count, >, 0);
-    explain_undo(out, claim, claim->traces.drops[claim->traces.drop_count - 1].moment);
+void ledger_drop_explain(struct buf *out, const struct ledger_claim *claim,
+                         const struct ledger_traces *traces) {
+    ASSERT_CMP(traces->drop_count, >, 0);
+    explain_undo(out, claim, traces->drops[traces->drop_count - 1].moment);
+    for (uint32_t i = traces->drop_count - 1; i-- > 0;) {
+        if (traces->drops[i].moment > 0)
+            buf_printf(out, ". Then undo an earlier drop likewise, with the moment %" PRIu64,
+                       traces->drops[i].moment);
+        else
+            buf_printf(out, ". Then undo an earlier drop, of books that were not whole");
+    }
 }
 
 static bool is_within(const struct ledger_drop *drop, const struct sighting *seen) {
@@ -100,6 +108,7 @@ static void count_dropped(struct ledger_recall *recall, const struct sighting *w
         const struct ledger_drop *drop = &traces->drops[i];
         recall->drops[i].facts += is_within(drop, wanted) || is_within(drop, present);
         recall->drops[i].has_newest |= is_newest(drop, wanted) || is_newest(drop, present);
+        recall->is_source_dropped |= is_newest(drop, wanted);
     }
 }
 
@@ -117,6 +126,19 @@ static const struct ledger_drop *find_missed_drop(const struct ledger_recall *re
         if (traces->drops[i].moment > 0) break;
     }
     return NULL;
+}
+
+/* Rule 4. A copy that may not repair is no undo, but puts other books in their place. */
+static bool would_forget(const struct ledger_recall *recall, const struct ledger_drop *missed) {
+    if (!recall->claim->link->config.may_repair) return true;
+    return !recall->restores_nothing &&
+           recall->drops[missed - recall->claim->traces.drops].facts > 0;
+}
+
+bool ledger_recall_undoes_torn_drop(const struct ledger_recall *recall) {
+    for (uint32_t i = 0; i < recall->claim->traces.drop_count; i++)
+        if (recall->claim->traces.drops[i].was_torn && undoes(recall, i)) return true;
+    return false;
 }
 
 bool ledger_recall_knows_books(const struct ledger_recall *recall) {
@@ -240,7 +262,11 @@ static void object_for_deletions(const struct ledger_recall *recall, struct buf 
         buf_printf(out, "It was dropped, and these books lack some of what it had then, so old ids "
                         "could pay again. ");
         explain_undo(out, recall->claim, missed->moment);
-        buf_printf(out, ". Consent only if the dropped books shall stay lost. ");
+        if (would_forget(recall, missed))
+            buf_printf(out, ". Consent only if the dropped books shall stay lost. ");
+        else
+            buf_printf(out, ". This moment brings nothing of them back, so consent keeps the drop "
+                            "in force, and leaves the ledger paused. ");
     } else if (traces->awaits_undo && traces->drop_count == 0 && recall->restores_nothing) {
         buf_printf(out, "It was paused as deleted, but this moment brings nothing back, so old ids "
                         "could pay again. Choose the last moment before the deletion. ");
@@ -309,8 +335,12 @@ void ledger_recall_conclude(const struct ledger_recall *recall, struct arena *ar
     *ret_committed = traces;
     traces.awaits_undo = false;
     traces.drop_count = 0;
-    for (uint32_t i = 0; i < claim->traces.drop_count && !find_missed_drop(recall); i++)
-        if (!undoes(recall, i)) traces.drops[traces.drop_count++] = claim->traces.drops[i];
+    const struct ledger_drop *missed = find_missed_drop(recall);
+    for (uint32_t i = 0; i < claim->traces.drop_count; i++) {
+        const struct ledger_drop *drop = &claim->traces.drops[i];
+        if (undoes(recall, i) || (drop == missed && would_forget(recall, drop))) continue;
+        traces.drops[traces.drop_count++] = *drop;
+    }
     *ret_opened = traces;
 }
 
@@ -318,7 +348,7 @@ void ledger_recall_tell_of_drop(const struct ledger_claim *claim,
                                 const struct ledger_traces *traces) {
     struct buf advice = {0};
     if (traces->drop_count == 0) return;
-    explain_undo(&advice, claim, traces->drops[traces->drop_count - 1].moment);
+    ledger_drop_explain(&advice, claim, traces);
     ledger_link_note(claim->link, "the ledger %.*s was dropped, so its old ids can pay again. %s",
                      LEDGER_SLICE(claim->ledger), buf_text(&advice));
     buf_done(&advice);

@@ -7,9 +7,12 @@
  *    that drop were not whole, the drop before it counts too.
  * 2. They must have no fact that a repair has left out.
  * 3. After `pause --deleted` or a tear, something must come back.
- * 4. Consent overrides a trace, and removes it. Nothing else is forgotten.
+ * 4. Consent overrides the trace that the refusal names, and removes it. Nothing else is forgotten.
+ *    But a repair that brings back nothing of a drop keeps that, since it may be a failed undo.
  * 5. What is left out is noted before any row changes. A drop counts as undone only when the ledger
- *    opens, since until then the next run may take another source. */
+ *    opens, since until then the next run may take another source.
+ * 6. While a drop is in force, a copy or a repair leaves the ledger paused, and a resume needs
+ *    consent. */
 #ifndef FLOTILLA_LEDGER_COPIER_RECALL_H
 #define FLOTILLA_LEDGER_COPIER_RECALL_H
 
@@ -23,6 +26,7 @@ struct ledger_recall {
         uint64_t facts;
         bool has_newest;
     } drops[LEDGER_DROPS_MAX];         /* what the books have of each */
+    bool is_source_dropped;            /* the source has the newest fact of one */
     bool is_kept[LEDGER_LEFT_OUT_MAX]; /* the books have that fact, although it was left out */
     struct ledger_names returning;     /* from the source */
     uint64_t first_returning;          /* the version since which the source has one of those */
@@ -51,10 +55,11 @@ void ledger_recall_object(struct ledger_recall *recall, struct buf *out);
 uint64_t ledger_recall_earlier_moment(const struct ledger_recall *recall);
 /* Whether the books have a fact that this cluster has dropped. */
 bool ledger_recall_knows_books(const struct ledger_recall *recall);
+bool ledger_recall_undoes_torn_drop(const struct ledger_recall *recall);
 /* The traces while the rows change, and once the ledger opens. Their list lies in the arena. */
 void ledger_recall_conclude(const struct ledger_recall *recall, struct arena *arena,
                             struct ledger_traces *ret_committed, struct ledger_traces *ret_opened);
-/* Tells the operator of the last drop in these traces, if there is one. */
+/* Tells the operator of all drops in these traces. */
 void ledger_recall_tell_of_drop(const struct ledger_claim *claim,
                                 const struct ledger_traces *traces);
 void ledger_recall_done(struct ledger_recall *recall);
@@ -62,7 +67,8 @@ void ledger_recall_done(struct ledger_recall *recall);
 /* Counts a row of a ledger that is about to be dropped. True: it is a transfer that was done. */
 bool ledger_drop_take(struct ledger_drop *drop, const struct ledger_claim *claim,
                       const struct range_row *row);
-/* Appends a sentence without its end: how to undo the last of the claim's drops. */
-void ledger_drop_explain(struct buf *out, const struct ledger_claim *claim);
+/* Appends a sentence without its end: how to undo all drops in these traces. There must be one. */
+void ledger_drop_explain(struct buf *out, const struct ledger_claim *claim,
+                         const struct ledger_traces *traces);
 
 #endif

@@ -74,9 +74,10 @@ static enum ledger_step judge_books(struct ledger_copier *copier, struct ledger_
     const bool has_work = !is_sound || survey->lacking_rows > 0 || survey->left_out > 0;
     ledger_recall_end(&copier->recall, &copier->walk, survey->lacking_rows == 0,
                       (has_books && has_work) || job->is_committed);
-    survey->has_other_history =
-        !goes_back && survey->later_transfers > 0 && survey->lacking_transfers > 0 &&
-        (is_sound || survey->shared == 0) && !job->is_committed && survey->has_accounts;
+    survey->has_other_history = !goes_back && survey->later_transfers > 0 &&
+                                survey->lacking_transfers > 0 &&
+                                (is_sound || survey->shared == 0) && !job->is_committed &&
+                                survey->has_accounts && !copier->recall.is_source_dropped;
     return LEDGER_STEP_NEXT;
 }
 

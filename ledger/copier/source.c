@@ -19,8 +19,13 @@ const char *ledger_source_fault(const struct ledger_copier *copier, struct ledge
 }
 
 enum ledger_step ledger_source_refuse(struct ledger_copier *copier, struct ledger_job *job) {
-    return ledger_step_refuse(copier, job, "the source of the ledger %.*s %s",
-                              LEDGER_SLICE(job->claim.ledger), ledger_source_fault(copier, job));
+    buf_printf(&copier->refusal, "the source of the ledger %.*s %s",
+               LEDGER_SLICE(job->claim.ledger), ledger_source_fault(copier, job));
+    if (copier->walk.rows == 0 && job->claim.traces.drop_count > 0) {
+        buf_printf(&copier->refusal, ". It was dropped. ");
+        ledger_drop_explain(&copier->refusal, &job->claim, &job->claim.traces);
+    }
+    return ledger_step_give_up(copier, job);
 }
 
 /* ---- judging ---- */
@@ -57,6 +62,7 @@ void ledger_source_conclude(struct ledger_copier *copier, struct ledger_job *job
     ledger_recall_conclude(&copier->recall, &copier->arena, committed, opened);
     job->committed_traces = committed;
     job->opened_traces = opened;
+    job->claim.regains_tear = ledger_recall_undoes_torn_drop(&copier->recall);
     ledger_recall_object(&copier->recall, &reasons);
     ASSERT(reasons.len == 0 || copier->link->config.accepts_damage);
     if (reasons.len > 0)

@@ -182,13 +182,30 @@ enum ledger_step ledger_step_release(struct ledger_copier *copier, struct ledger
     return LEDGER_STEP_OVER;
 }
 
-/* An operator's pause outlasts a discard, a copy or a repair. */
+static void tell_of_pause(struct ledger_copier *copier, const struct ledger_claim *claim,
+                          bool has_drops) {
+    struct buf text = {0};
+    if (claim->regains_tear)
+        ledger_marker_explain(&text, claim->ledger, &claim->written);
+    else if (has_drops)
+        buf_printf(&text,
+                   "the ledger %.*s stays paused, since a drop is not undone. Undo it, and resume "
+                   "the ledger. Only if the dropped books shall stay lost, run `flotilla ledger "
+                   "resume %.*s --accept-damage`",
+                   LEDGER_SLICE(claim->ledger), LEDGER_SLICE(claim->ledger));
+    else
+        buf_printf(&text, "the ledger %.*s stays paused; `flotilla ledger resume %.*s` opens it",
+                   LEDGER_SLICE(claim->ledger), LEDGER_SLICE(claim->ledger));
+    ledger_link_note(copier->link, "%s", buf_text(&text));
+    buf_done(&text);
+}
+
+/* An operator's pause outlasts a discard, a copy or a repair. Books that lack old ids get one. */
 enum ledger_step ledger_step_open(struct ledger_copier *copier, struct ledger_job *job) {
-    if (!ledger_job_was_paused(job)) return ledger_step_release(copier, job, LEDGER_MARKER_NONE);
+    const bool has_drops = job->opened_traces && job->opened_traces->drop_count > 0;
+    if (!ledger_job_was_paused(job) && !has_drops && !job->claim.regains_tear)
+        return ledger_step_release(copier, job, LEDGER_MARKER_NONE);
     const enum ledger_step next = ledger_step_release(copier, job, LEDGER_MARKER_PAUSED);
-    if (next == LEDGER_STEP_OVER)
-        ledger_link_note(copier->link,
-                         "the ledger %.*s stays paused; `flotilla ledger resume %.*s` opens it",
-                         LEDGER_SLICE(job->claim.ledger), LEDGER_SLICE(job->claim.ledger));
+    if (next == LEDGER_STEP_OVER) tell_of_pause(copier, &job->claim, has_drops);
     return next;
 }

@@ -21,7 +21,7 @@
  * version 10, the other markers promise it with a last word, "renewed".
  *
  * From that version, "torn" comes before it if an unsafe recovery may have lost rows. The word
- * stays until a repair, a drop, or a resume with consent.
+ * stays until a repair, a drop, or a resume with consent. Undoing that drop brings it back.
  *
  * Threads: any. */
 #ifndef FLOTILLA_LEDGER_ROWS_MARKER_H

@@ -7,6 +7,7 @@
 #define HEAD_BYTES 10U
 #define FACT_BYTES 16U
 #define DROP_BYTES (16U + FACT_BYTES)
+#define TORN_BIT (UINT64_C(1) << 63)
 
 #define FIELD_BYTES_MAX \
     (HEAD_BYTES + LEDGER_DROPS_MAX * DROP_BYTES + LEDGER_LEFT_OUT_MAX * FACT_BYTES)
@@ -47,7 +48,7 @@ struct slice ledger_traces_encode(struct arena *arena, const struct ledger_trace
     encode_u8(&out, (uint8_t)traces->drop_count);
     for (uint32_t i = 0; i < traces->drop_count; i++) {
         encode_u64(&out, traces->drops[i].moment);
-        encode_u64(&out, traces->drops[i].facts);
+        encode_u64(&out, traces->drops[i].facts | (traces->drops[i].was_torn ? TORN_BIT : 0));
         encode_fact(&out, traces->drops[i].newest);
     }
     for (uint32_t i = 0; i < traces->left_out_count; i++)
@@ -85,7 +86,9 @@ bool ledger_traces_decode(struct arena *arena, struct slice field,
     if (awaits_undo > 1 || traces.drop_count > LEDGER_DROPS_MAX) return false;
     for (uint32_t i = 0; i < traces.drop_count; i++) {
         traces.drops[i].moment = decode_u64(&in);
-        traces.drops[i].facts = decode_u64(&in);
+        const uint64_t facts = decode_u64(&in);
+        traces.drops[i].facts = facts & ~TORN_BIT;
+        traces.drops[i].was_torn = (facts & TORN_BIT) != 0;
         traces.drops[i].newest = decode_fact(&in);
     }
     if (!decode_left_out(arena, &in, &traces) || are_none(&traces)) return false;

@@ -2,7 +2,7 @@
  * consult. Only the copier changes these *traces*, and only together with the marker.
  *
  *   field  awaits_undo u8 ‖ horizon u64 ‖ drops u8 ‖ drop* ‖ fact*, which are left out and ascend
- *   drop   moment u64 ‖ facts u64 ‖ fact, the newest
+ *   drop   moment u64 ‖ facts u64, whose top bit says "torn" ‖ fact, the newest
  *   fact   key u64 ‖ version u64
  *
  * Threads: any. */
@@ -25,6 +25,7 @@ struct ledger_drop {
     uint64_t moment; /* the last one of whole books; 0: they were not whole */
     uint64_t facts;
     struct ledger_fact_name newest;
+    bool was_torn; /* by an unsafe recovery, so the undo is no repair of that */
 };
 
 /* Zeroed, there are none. */

@@ -744,8 +744,7 @@ Test(ledger_copier, a_ledger_that_has_begun_anew_is_no_undo) {
     succeed(TASK(DROP));
     expect(make(REOPEN), "done;done;done;");
     succeed(TASK(PAUSE));
-    succeed(TASK(RESUME));
-    cr_assert(strstr(notes, "was dropped"));
+    expect_refusal(TASK(RESUME), DROPPED);
     succeed(TASK(PAUSE, .may_be_empty = true));
     take_snapshot();
     expect_refusal(TASK(RESTORE), DROPPED);
@@ -793,15 +792,84 @@ Test(ledger_copier, an_empty_ledger_has_not_begun_anew) {
     expect_refusal(TASK(GO_BACK), DROPPED);
 }
 
-Test(ledger_copier, undoing_a_drop_tells_of_an_earlier_one) {
+/* Returns the first drop's moment. The second one's books are the past. */
+static const char *drop_twice(struct ledger_snapshot *first) {
+    book_the_past();
+    swap_past(first);
+    succeed(TASK(DROP));
+    make(REOPEN ";transfer new bank:-1 ada:1");
+    take_snapshot();
+    succeed(TASK(DROP));
+    return calls_format("%" PRIu64, traces().drops->moment);
+}
+
+Test(ledger_copier, a_ledger_stays_paused_until_every_drop_is_undone) {
+    struct ledger_snapshot first = {0};
+    const char *moment = drop_twice(&first);
+    succeed(TASK(RESTORE));
+    cr_assert(strstr(notes, moment) && has_marker(), "%s", notes);
+    expect_refusal(TASK(RESUME), moment);
+    swap_past(&first);
+    succeed(TASK(RESTORE));
+    succeed(TASK(RESUME));
+    expect(make("transfer sale ada:-50 bob:50;transfer new bank:-1 ada:1;balance bob;balance bank"),
+           "done;done;45;-501;");
+    ledger_snapshot_clear(&first);
+}
+
+Test(ledger_copier, a_resume_forgets_a_drop_only_with_consent) {
+    struct ledger_snapshot first = {0};
+    const char *moment = drop_twice(&first);
+    succeed(TASK(PAUSE, .may_be_empty = true));
+    cr_assert(strstr(notes, moment), "%s", notes);
+    succeed(TASK(GO_BACK));
+    forge("a:ada/available", "7");
+    expect_refusal(TASK(RESUME), moment);
+    succeed(TASK(GO_BACK));
+    succeed(TASK(PAUSE, .marks_torn = true));
+    expect_refusal(TASK(RESUME), moment);
+    succeed(TASK(RESUME, .accepts_damage = true));
+    cr_assert(strstr(notes, moment), "%s", notes);
+    succeed(TASK(PAUSE));
+    succeed(TASK(RESUME));
+    ledger_snapshot_clear(&first);
+}
+
+Test(ledger_copier, consent_to_one_drop_does_not_forget_another) {
     book_the_past();
     succeed(TASK(DROP));
     const char *advice = calls_format("--at %" PRIu64, traces().drops->moment);
     make(REOPEN ";transfer new bank:-1 ada:1");
     take_snapshot();
+    make("transfer lost bank:-1 ada:1");
     succeed(TASK(DROP));
+    succeed(TASK(RESTORE, .accepts_damage = true));
+    cr_assert_eq(traces().drop_count, 1);
+    expect_refusal(TASK(RESUME), advice);
+}
+
+Test(ledger_copier, consent_to_a_failed_undo_keeps_the_drop) {
+    book_the_past();
+    succeed(TASK(DROP));
+    make(REOPEN ";transfer new bank:-1 ada:1");
+    take_snapshot();
+    expect_refusal(TASK(RESTORE), "keeps the drop in force");
+    succeed(TASK(RESTORE, .accepts_damage = true));
+    expect(make("transfer fund bank:-500 ada:500"), "unknown;");
+    expect_refusal(TASK(RESUME), calls_format("--at %" PRIu64, traces().drops->moment));
+}
+
+Test(ledger_copier, undoing_the_drop_of_a_torn_ledger_leaves_it_torn) {
+    book_the_past();
+    succeed(TASK(PAUSE, .marks_torn = true));
+    for (unsigned round = 0; round < 2; round++) {
+        succeed(TASK(DROP));
+        succeed(round ? TASK(RESTORE) : TASK(GO_BACK));
+        expect_refusal(TASK(RESUME), "torn");
+    }
+    erase(record_of("sale"));
     succeed(TASK(RESTORE));
-    cr_assert(strstr(notes, advice), "%s", notes);
+    succeed(TASK(RESUME));
 }
 
 Test(ledger_copier, dropping_half_an_undo_does_not_hide_the_first_drop) {
@@ -1010,12 +1078,17 @@ Test(ledger_copier, traces_survive_their_bytes) {
         struct ledger_traces read;
         facts[round - 1] = (struct ledger_fact_name){round, prng_next(&prng)};
         for (uint32_t i = 0; i < round % 12; i++)
-            ledger_traces_add_drop(&given, (struct ledger_drop){i, prng_next(&prng), facts[0]});
+            ledger_traces_add_drop(&given,
+                                   (struct ledger_drop){i, prng_next(&prng) / 2, facts[0], i % 2});
         struct slice field = ledger_traces_encode(&rig.arena, &given);
         cr_assert(ledger_traces_decode(&rig.arena, field, &read));
         cr_assert(read.awaits_undo == given.awaits_undo && read.horizon == given.horizon &&
                   read.drop_count == given.drop_count && read.left_out_count == round);
-        cr_assert_arr_eq(read.drops, given.drops, sizeof(read.drops));
+        for (uint32_t i = 0; i < read.drop_count; i++) {
+            cr_assert_arr_eq(&read.drops[i], &given.drops[i],
+                             offsetof(struct ledger_drop, was_torn));
+            cr_assert_eq(read.drops[i].was_torn, given.drops[i].was_torn);
+        }
         cr_assert_arr_eq(read.left_out, facts, round * sizeof(*facts));
         cr_assert(read.drop_count == 0 || read.drops[read.drop_count - 1].moment == round % 12 - 1);
         field.len--;

@@ -154,12 +154,38 @@ class Repairs(unittest.TestCase):
         self.job("backup", "run", "--to", backup, "--keep-history")
         said = self.ledger("drop", "slip", "--yes")
         version = said.split("the version before the deletion is ")[1].split()[0]
+        restore = "restore", "--from", backup, "--prefix", "@ledger:slip/", "--missing-only"
+        self.job("backup", "run", "--to", backup, "--keep-history")
+        self.assertIn(f"--at {version}", self.job(*restore, code=1))
         self.ledger("pause", "slip", "--deleted")
         self.job("backup", "run", "--to", backup, "--keep-history")
+        self.assertIn(f"--at {version}", self.job(*restore, code=1))
+        self.assertIn("no key had", self.job(*restore[:4], "@ledger:never/", code=1))
         self.job("restore", "--from", backup, "--at", version, "--prefix", "@ledger:slip/",
                  "--missing-only")
         self.ledger("resume", "slip")
         self.assertEqual(movements(shop, "ada"), before)
+
+    def test_the_advice_undoes_two_drops_without_consent(self) -> None:
+        backup, pay = self.servers.path("twice-backup"), {"world": -1, "ada": 1}
+        shop, versions = self.db.ledger("twice"), []
+        self.job("backup", "run", "--to", backup, "--keep-history")
+        for name in "first", "second", "third":
+            shop.open("world", "EUR", floor=None)
+            shop.open("ada", "EUR")
+            shop.transfer(name, pay)
+            if name != "third":
+                said = self.ledger("drop", "twice", "--yes")
+                versions.append(said.split("before the deletion is ")[1].split()[0])
+        self.job("backup", "run", "--to", backup, "--keep-history")
+        restore = "restore", "--from", backup, "--prefix", "@ledger:twice/", "--missing-only"
+        self.assertIn(f"--at {versions[1]}", self.job(*restore, code=1))
+        self.job(*restore, "--at", versions[1])
+        self.assertIn(f"--at {versions[0]}", self.ledger("resume", "twice", code=1))
+        self.job(*restore, "--at", versions[0])
+        self.ledger("resume", "twice")
+        for name in "first", "second", "third":
+            self.assertTrue(shop.transfer(name, pay).replayed)
 
     def test_going_back_joins_a_dropped_ledger_with_its_new_beginning(self) -> None:
         shop, fund = self.filled("anew"), {"world": -10**5, "ada": 10**5}

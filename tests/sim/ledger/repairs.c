@@ -32,6 +32,7 @@ struct repairs {
     struct drafter *drafter;
     struct slice drafted; /* the account that a discard names */
     bool is_sealing;      /* so the discard may find no draft, and refuse */
+    bool accepts_damage;
     struct arena arena;
     uint64_t heal_us;
     struct ledger_snapshot snapshot;
@@ -82,6 +83,7 @@ static void start(struct site_job *job) {
                                           .cluster_version = CLUSTER_VERSION_NEWEST,
                                           .source = ledger_snapshot_source(&repairs->snapshot),
                                           .may_repair = repairs->task >= LEDGER_TASK_RESTORE,
+                                          .accepts_damage = repairs->accepts_damage,
                                           .account_count = 1,
                                           .accounts = &repairs->drafted,
                                           .timeout_us = SIM_SECOND_US,
@@ -191,6 +193,11 @@ static void drop_and_copy_back(struct repairs *repairs) {
     do_chore(repairs, CHORE_SNAPSHOT);
     run_copier(repairs, LEDGER_TASK_DROP);
     run_copier(repairs, copies[prng_below(&repairs->sim->prng, sizeof(copies) / sizeof(*copies))]);
+    if (repairs->task != LEDGER_TASK_LOAD) return;
+    /* A load begins the ledger anew, so the drop is in force until a resume forgets it. */
+    repairs->accepts_damage = true;
+    pause_a_while(repairs);
+    repairs->accepts_damage = false;
 }
 
 /* Only amounts, entries and indexes are harmed. Without other rows, a ledger may give a second
