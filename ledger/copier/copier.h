@@ -102,7 +102,7 @@ struct ledger_copier_report {
     bool is_denied;
     uint64_t earlier_moment; /* for the same repair without what earlier ones have left out, or 0 */
     uint64_t begun_moment;   /* of the unfinished restore that it has met, or 0 */
-    uint64_t dropped_moment; /* that undoes the last drop of a ledger whose source is empty, or 0 */
+    uint64_t dropped_moment; /* that undoes this drop, or the last one if a source is empty; or 0 */
 };
 
 struct ledger_copier *ledger_copier_new(const struct ledger_copier_config *config);

@@ -105,12 +105,12 @@ static enum ledger_step check_to_resume(struct ledger_copier *copier, struct led
     const enum ledger_step next = ledger_step_check(copier, job, buf_text(&advice));
     buf_done(&advice);
     if (next != LEDGER_STEP_NEXT) return next;
+    if (!claim->traces.awaits_undo) return next;
     if (claim->traces.drop_count > 0) {
         buf_printf(&copier->refusal, "the ledger %.*s stays paused", LEDGER_SLICE(claim->ledger));
         add_drops(&copier->refusal, claim);
         return ledger_step_give_up(copier, job);
     }
-    if (!claim->traces.awaits_undo) return next;
     return ledger_step_refuse(copier, job,
                               "the ledger %.*s was paused as deleted, and nothing has come back "
                               "since, so old ids could pay again. Go back to the last moment "
@@ -122,7 +122,6 @@ static enum ledger_step check_to_resume(struct ledger_copier *copier, struct led
 static void forget_drops(struct ledger_copier *copier, struct ledger_job *job) {
     struct ledger_traces *traces = ledger_job_copy_traces(copier, job);
     ASSERT(copier->link->config.accepts_damage);
-    ledger_recall_tell_of_drop(&job->claim, traces);
     ledger_link_note(copier->link,
                      "ledger %.*s: --accept-damage consents to this, so no later command names "
                      "those moments",
@@ -136,7 +135,8 @@ static void forget_drops(struct ledger_copier *copier, struct ledger_job *job) {
 static enum ledger_step open_to_resume(struct ledger_copier *copier, struct ledger_job *job) {
     if (ledger_step_begins(copier)) {
         job->claim.version = job->judged_version;
-        if (job->claim.traces.drop_count > 0)
+        ledger_recall_tell_of_drop(&job->claim, &job->claim.traces);
+        if (job->claim.traces.drop_count > 0 && copier->link->config.accepts_damage)
             forget_drops(copier, job);
         else
             job->opened_traces = with_undo(copier, job, false);
@@ -232,6 +232,7 @@ static enum ledger_step commit_drop(struct ledger_copier *copier, struct ledger_
 static enum ledger_step erase(struct ledger_copier *copier, struct ledger_job *job) {
     if (ledger_step_begins(copier)) {
         const uint64_t moment = job->claim.written.moment;
+        copier->link->report.dropped_moment = moment;
         if (moment > 0)
             ledger_link_note(copier->link, "the version before the deletion is %" PRIu64, moment);
         ledger_step_open_rows(copier, job);

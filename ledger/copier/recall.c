@@ -333,7 +333,6 @@ void ledger_recall_conclude(const struct ledger_recall *recall, struct arena *ar
         list_left_out(recall, arena, &traces);
     }
     *ret_committed = traces;
-    traces.awaits_undo = false;
     traces.drop_count = 0;
     const struct ledger_drop *missed = find_missed_drop(recall);
     for (uint32_t i = 0; i < claim->traces.drop_count; i++) {
@@ -341,6 +340,7 @@ void ledger_recall_conclude(const struct ledger_recall *recall, struct arena *ar
         if (undoes(recall, i) || (drop == missed && would_forget(recall, drop))) continue;
         traces.drops[traces.drop_count++] = *drop;
     }
+    traces.awaits_undo = traces.drop_count > 0 && !recall->mends_successor;
     *ret_opened = traces;
 }
 

@@ -11,8 +11,8 @@
  *    But a repair that brings back nothing of a drop keeps that, since it may be a failed undo.
  * 5. What is left out is noted before any row changes. A drop counts as undone only when the ledger
  *    opens, since until then the next run may take another source.
- * 6. While a drop is in force, a copy or a repair leaves the ledger paused, and a resume needs
- *    consent. */
+ * 6. A copy or a repair that leaves a drop in force pauses the ledger as deleted, so its resume
+ *    needs consent. The exception is again a ledger that has begun anew, and mends its own past. */
 #ifndef FLOTILLA_LEDGER_COPIER_RECALL_H
 #define FLOTILLA_LEDGER_COPIER_RECALL_H
 

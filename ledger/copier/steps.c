@@ -202,7 +202,7 @@ static void tell_of_pause(struct ledger_copier *copier, const struct ledger_clai
 
 /* An operator's pause outlasts a discard, a copy or a repair. Books that lack old ids get one. */
 enum ledger_step ledger_step_open(struct ledger_copier *copier, struct ledger_job *job) {
-    const bool has_drops = job->opened_traces && job->opened_traces->drop_count > 0;
+    const bool has_drops = job->opened_traces && job->opened_traces->awaits_undo;
     if (!ledger_job_was_paused(job) && !has_drops && !job->claim.regains_tear)
         return ledger_step_release(copier, job, LEDGER_MARKER_NONE);
     const enum ledger_step next = ledger_step_release(copier, job, LEDGER_MARKER_PAUSED);

@@ -30,7 +30,7 @@ struct ledger_drop {
 
 /* Zeroed, there are none. */
 struct ledger_traces {
-    bool awaits_undo; /* `pause --deleted` has said that the ledger was deleted by mistake */
+    bool awaits_undo; /* it is paused as deleted: by `pause --deleted`, or by a part of an undo */
     uint64_t horizon; /* books up to this version may have left-out facts that are not listed */
     uint32_t drop_count;
     struct ledger_drop drops[LEDGER_DROPS_MAX]; /* that are not undone, the oldest first */

@@ -744,7 +744,8 @@ Test(ledger_copier, a_ledger_that_has_begun_anew_is_no_undo) {
     succeed(TASK(DROP));
     expect(make(REOPEN), "done;done;done;");
     succeed(TASK(PAUSE));
-    expect_refusal(TASK(RESUME), DROPPED);
+    succeed(TASK(RESUME));
+    cr_assert(strstr(notes, "was dropped"));
     succeed(TASK(PAUSE, .may_be_empty = true));
     take_snapshot();
     expect_refusal(TASK(RESTORE), DROPPED);
@@ -825,14 +826,23 @@ Test(ledger_copier, a_resume_forgets_a_drop_only_with_consent) {
     succeed(TASK(GO_BACK));
     forge("a:ada/available", "7");
     expect_refusal(TASK(RESUME), moment);
-    succeed(TASK(GO_BACK));
+    expect_refusal(TASK(GO_BACK), moment);
     succeed(TASK(PAUSE, .marks_torn = true));
     expect_refusal(TASK(RESUME), moment);
     succeed(TASK(RESUME, .accepts_damage = true));
     cr_assert(strstr(notes, moment), "%s", notes);
-    succeed(TASK(PAUSE));
-    succeed(TASK(RESUME));
+    cr_assert_eq(traces().drop_count, 0);
     ledger_snapshot_clear(&first);
+}
+
+Test(ledger_copier, a_ledger_that_has_begun_anew_opens_after_its_own_repair) {
+    book_the_past();
+    succeed(TASK(DROP));
+    make(REOPEN ";transfer new bank:-1 ada:1");
+    take_snapshot();
+    forge("a:ada/available", "7");
+    succeed(TASK(GO_BACK));
+    cr_assert(!has_marker() && traces().drop_count == 1);
 }
 
 Test(ledger_copier, consent_to_one_drop_does_not_forget_another) {

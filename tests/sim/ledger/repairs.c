@@ -37,6 +37,7 @@ struct repairs {
     uint64_t heal_us;
     struct ledger_snapshot snapshot;
     uint64_t snapshot_ts;
+    uint64_t dropped_ts;  /* the moment of the next snapshot; 0: the present */
     struct idmap written; /* hashes of what copiers have sent */
     struct marker_version *markers;
     size_t marker_count, marker_cap;
@@ -103,7 +104,8 @@ static bool take_snapshot(struct repairs *repairs) {
     const struct range_row *row;
     if (repairs->snapshot_ts == 0) {
         if (!ledger_link_get(repairs->link, MARKER)) return false;
-        repairs->snapshot_ts = repairs->link->pager.page.as_of;
+        repairs->snapshot_ts =
+            repairs->dropped_ts > 0 ? repairs->dropped_ts : repairs->link->pager.page.as_of;
         const struct ledger_span span = ledger_span_of(&repairs->arena, MARKER);
         router_cursor_open(&repairs->cursor, span.start, span.end, repairs->snapshot_ts, 0);
     }
@@ -131,6 +133,8 @@ static uint64_t tick(struct site_job *job, uint64_t host_us) {
         report = ledger_copier_report(repairs->copier);
         job->retired =
             ledger_copier_poll(repairs->copier, LEDGER_STAGE_OPEN) || report->unchanged > 0;
+        if (repairs->task == LEDGER_TASK_DROP && report->dropped_moment > 0)
+            repairs->dropped_ts = report->dropped_moment;
         if (repairs->task == LEDGER_TASK_DISCARD && report->error)
             job->retired = repairs->is_sealing && report->draft.pinned > 0;
     } else {
@@ -190,8 +194,11 @@ static void drop_and_copy_back(struct repairs *repairs) {
     static const enum ledger_task copies[] = {LEDGER_TASK_IMPORT, LEDGER_TASK_LOAD,
                                               LEDGER_TASK_RESTORE};
     run_copier(repairs, LEDGER_TASK_PAUSE);
-    do_chore(repairs, CHORE_SNAPSHOT);
     run_copier(repairs, LEDGER_TASK_DROP);
+    /* An earlier snapshot would lack the freezes that have passed the pause since. */
+    ASSERT_CMP(repairs->dropped_ts, >, 0);
+    do_chore(repairs, CHORE_SNAPSHOT);
+    repairs->dropped_ts = 0;
     run_copier(repairs, copies[prng_below(&repairs->sim->prng, sizeof(copies) / sizeof(*copies))]);
     if (repairs->task != LEDGER_TASK_LOAD) return;
     /* A load begins the ledger anew, so the drop is in force until a resume forgets it. */
