@@ -106,11 +106,18 @@ static bool advance(struct ledger_copier *copier, struct ledger_job *job) {
 
 /* A run that was stopped while it opened its ledgers has left some of them finished. */
 static void end_judging(struct ledger_copier *copier) {
-    if (copier->existing.len == 0 || copier->continues) return;
+    const struct ledger_claim *existing = copier->existing;
+    if (!existing || copier->continues) return;
     buf_printf(&copier->refusal,
                "the ledger %.*s is here already, so its prefix is not empty. It has all "
-               "the source's accounts and transfers, so there is nothing to do for it",
-               LEDGER_SLICE(copier->existing));
+               "the source's accounts and transfers, ",
+               LEDGER_SLICE(existing->ledger));
+    if (existing->traces.drop_count == 0) {
+        buf_printf(&copier->refusal, "so there is nothing to do for it");
+    } else {
+        buf_printf(&copier->refusal, "but it was dropped earlier, so old ids could pay again. ");
+        ledger_drop_explain(&copier->refusal, existing, &existing->traces);
+    }
     ledger_link_fail(copier->link, slice_from_buf(&copier->refusal));
 }
 

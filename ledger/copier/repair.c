@@ -10,7 +10,8 @@ static enum ledger_step leave_unchanged(struct ledger_copier *copier,
     const struct ledger_copier_config *config = &copier->link->config;
     copier->link->report.unchanged++;
     copier->link->report.rows_kept += copier->walk.rows;
-    if (!config->may_repair) copier->existing = job->claim.ledger;
+    if (!config->may_repair && (!copier->existing || job->claim.traces.drop_count > 0))
+        copier->existing = &job->claim;
     if (copier->proof.is_unsound) ledger_step_tell_damage(copier, job);
     if (config->may_repair)
         ledger_link_note(copier->link,

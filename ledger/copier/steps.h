@@ -94,7 +94,7 @@ struct ledger_copier {
     size_t current;
     unsigned stage;                /* enum ledger_stage, or one more at the end */
     bool continues;                /* it has found a copy of its own */
-    struct slice existing;         /* a ledger that has books here, and may not be repaired */
+    const struct ledger_claim *existing; /* has books here, and may not be repaired; or NULL */
     struct buf refusal;            /* the error, once the current ledger is open again */
     uint64_t renewal_us;           /* no marker is due before then */
     struct ledger_claim *renewing[LEDGER_RENEWALS_MAX]; /* whose markers are being written again */

@@ -748,6 +748,7 @@ Test(ledger_copier, a_ledger_that_has_begun_anew_is_no_undo) {
     cr_assert(strstr(notes, "was dropped"));
     succeed(TASK(PAUSE, .may_be_empty = true));
     take_snapshot();
+    expect_refusal(TASK(IMPORT), "To undo the drop");
     expect_refusal(TASK(RESTORE), DROPPED);
     expect_refusal(TASK(GO_BACK), DROPPED);
     expect_refusal(TASK(RESUME), "To undo the drop");
