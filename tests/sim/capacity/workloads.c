@@ -69,7 +69,7 @@ static void submit(void *ctx, const struct router_request *request, router_done_
                    void *done_ctx) {
     struct router *router = ((const struct capacity_server *)ctx)->machine->router;
     if (router)
-        router_submit_narrowed(router, request, server_now_us(ctx), done, done_ctx);
+        ledger_catalog_submit(router, request, server_now_us(ctx), done, done_ctx);
     else
         done(done_ctx, &(struct router_reply){.code = ROUTER_UNAVAILABLE});
 }
@@ -230,7 +230,8 @@ static void on_ledger_answered(void *ctx, const struct ledger_reply *reply) {
         capacity_operation_failed(ctx, reply->failure.code, reply->failure.retry_after_us);
         return;
     }
-    ASSERT_CMP(reply->result, ==, LEDGER_DONE);
+    if (reply->result != LEDGER_DONE)
+        fatal("a ledger's call: %.*s", (int)reply->text.len, (const char *)reply->text.data);
     capacity_operation_done(ctx);
 }
 
