@@ -45,9 +45,10 @@ static void narrow_judged(struct ledger_copier *copier, const struct ledger_impo
 static void change_entry(struct ledger_copier *copier, const struct ledger_job *job,
                          const struct ledger_imports *judged) {
     struct ledger_copier_imports *read = &copier->imports;
+    const enum ledger_task task = copier->link->config.task;
     read->imports.draft++;
-    if (job->plan == ledger_plan_discard) narrow_judged(copier, judged);
-    if (job->plan == ledger_plan_drop) read->imports.count = 0;
+    if (task == LEDGER_TASK_DISCARD) narrow_judged(copier, judged);
+    if (task == LEDGER_TASK_DROP) read->imports.count = 0;
     if (!ledger_catalog_set(&read->arena, &read->entry, LEDGER_CATALOG_IMPORTS,
                             ledger_imports_encode(&read->arena, &read->imports)))
         ledger_link_fail(copier->link, SLICE_LITERAL("the ledger's catalog entry is full"));

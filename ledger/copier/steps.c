@@ -150,7 +150,7 @@ static enum ledger_step judge_checked(struct ledger_copier *copier, const struct
         ledger_step_tell_damage(copier, job);
         return LEDGER_STEP_NEXT;
     }
-    if (job->plan == ledger_plan_resume && !copier->proof.check)
+    if (copier->link->config.task == LEDGER_TASK_RESUME && !copier->proof.check)
         return ledger_step_refuse(
             copier, job,
             "the ledger %.*s has no accounts, and stays paused. If it was deleted, repair it with "

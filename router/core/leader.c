@@ -63,11 +63,6 @@ void route_found(struct router *router, struct route *route, uint64_t leader_nod
     route_search_stop(router, route);
 }
 
-bool route_lacks_leader(struct router *router, const struct route *route) {
-    return route->searching || route->leader_node == 0 ||
-           !router_node_usable(router, route->leader_node);
-}
-
 static void wait_in(struct router *router, struct route *route, struct list_node *parts,
                     struct router_part *part) {
     part->state = PART_WAITING;

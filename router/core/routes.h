@@ -34,7 +34,6 @@ void router_refresh_timer(struct router *router);
 /* ---- leader.c, search.c ---- */
 /* The leader is not known, or not where it was believed to be (`not_node`, 0: no idea). */
 void route_search(struct router *router, struct route *route, uint64_t not_node);
-bool route_lacks_leader(struct router *router, const struct route *route);
 void route_wait(struct router *router, struct route *route, struct router_part *part);
 void route_wait_spanning(struct route *route, struct router_part *part); /* before it has begun */
 void route_found(struct router *router, struct route *route, uint64_t leader_node);
@@ -50,5 +49,10 @@ bool router_node_usable(struct router *router, uint64_t node_id);
 /* To append a call to; it leaves with the next flush. */
 struct buf *router_node_frame(struct router *router, struct router_node *node);
 void router_nodes_done(struct router *router);
+
+static inline bool route_lacks_leader(struct router *router, const struct route *route) {
+    return route->searching || route->leader_node == 0 ||
+           !router_node_usable(router, route->leader_node);
+}
 
 #endif
