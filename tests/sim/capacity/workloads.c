@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "leases/leases.h"
 #include "leases/recent_holds.h"
+#include "ledger/rows/catalog_requests.h"
 #include "router/interactive/interactive.h"
 #include "router/watch.h"
 #include "tests/sim/capacity/load.h"
