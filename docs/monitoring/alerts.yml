@@ -3,6 +3,38 @@
 groups:
   - name: flotilla
     rules:
+      - alert: FlotillaCallsFail
+        # By kind, so that reads do not hide failing writes. Conflicts and declined reservations
+        # count as "refused". An election leaves the window before `for` ends, and the second half
+        # is for the stray failures of a quiet cluster. Scrape at least once a minute.
+        expr: |
+          sum by (job, kind) (
+            rate(flotilla_client_call_seconds_count{outcome=~"failed|timeout"}[2m]))
+          / sum by (job, kind) (rate(flotilla_client_call_seconds_count[2m])) > 0.05
+          and sum by (job, kind) (
+            increase(flotilla_client_call_seconds_count{outcome=~"failed|timeout"}[2m])) > 3
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.job }}: {{ $value | humanizePercentage }} of {{ $labels.kind }} calls fail
+            or time out.
+          description: "`flotilla admin status` names the cause. So do the errors that clients get."
+
+      - alert: FlotillaCallsTurnedAway
+        expr: |
+          sum by (job, kind) (rate(flotilla_client_call_seconds_count{outcome="busy"}[2m]))
+          / sum by (job, kind) (rate(flotilla_client_call_seconds_count[2m])) > 0.05
+          and sum by (job, kind) (
+            increase(flotilla_client_call_seconds_count{outcome="busy"}[2m])) > 3
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.job }}: {{ $value | humanizePercentage }} of {{ $labels.kind }} calls meet a
+            full queue or a limit.
+          description: "Lower the load, add nodes, or raise the limit that the errors name."
+
       - alert: FlotillaPlacementHasNoLeader
         # The second half is for when no member can be scraped at all.
         expr: |
@@ -44,6 +76,23 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: {{ $value | humanizePercentage }} of the disk is free."
           description: "Free space or add a node. A node refuses writes below its reserve."
+
+      - alert: FlotillaDiskRefusesWrites
+        # A small disk reaches its reserve while more than a tenth is free, and fills no further.
+        expr: increase(flotilla_range_refused_no_space_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes for lack of room, here or on replicas."
+          description: "`flotilla admin status` names the disks. Enlarge them, or delete data."
+
+      - alert: FlotillaProcessRestarts
+        # An upgrade and its rollback are two restarts. A process that never lives until a scrape
+        # is FlotillaProcessDown.
+        expr: changes(process_start_time_seconds{job=~"flotilla.*"}[30m]) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has restarted {{ $value }} times in half an hour."
+          description: "Read its log before each start, and the kernel's for a lack of memory."
 
       - alert: FlotillaProcessDown
         expr: up{job=~"flotilla.*"} == 0

@@ -32,6 +32,8 @@ MINUTES = 30
 STANDBY_LAG = "flotilla_cluster_standby_lag_seconds"  # a primary has none; standby_test.py reads it
 STANDBY_STALLED = "flotilla_cluster_standby_stalled"  # likewise; pair_life_test.py reads it
 FIRING = 'group by (alertname) (ALERTS{alertstate="firing", alertname=~"%s"})'
+EVER_FIRED = 'group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1h]))'
+CALLS = "flotilla_client_call_seconds_count"
 
 
 def metrics_in(text):
@@ -67,11 +69,13 @@ def scrape_all():
 
 def lasting(before, during):
     def values(series, value):
-        growth = value - before.get(series, 0) if name_of(series).endswith(("_total", "_bucket")) else 0
+        growth = value - before.get(series, 0) if name_of(series).endswith(("_total", "_bucket", "_count")) else 0
         return f"{value:f}+{growth:f}x{MINUTES}"
 
     def counts(series):
         """Empty histograms change no alert, and would take most of promtool's time."""
+        if name_of(series) == CALLS:
+            return during[series] > 0
         return "_bucket{" not in series or during[re.sub(r'\ble=".*?"', 'le="+Inf"', series)] > 0
     return [{"series": series, "values": values(series, value)}
             for series, value in during.items() if counts(series)]
@@ -87,11 +91,21 @@ def slow_writes(before, during):
     return gains[max(gains)] - gains[max(bound_s for bound_s in gains if bound_s <= 1)]
 
 
+def failed_writes(before, during):
+    """How many writes the servers have counted meanwhile as neither done nor refused."""
+    return sum(count - before.get(series, 0) for series, count in during.items()
+               if name_of(series) == CALLS and re.search('kind="write",outcome="(failed|timeout|busy)"', series))
+
+
 def expect_firing(before, during, alerts, among):
     """Of the alerts that match `among`, exactly these fire."""
+    expect_alerts(lasting(before, during), FIRING % among, alerts)
+
+
+def expect_alerts(input_series, query, alerts):
     samples = [{"labels": f'{{alertname="{alert}"}}', "value": 1} for alert in alerts]
-    test = {"interval": "1m", "input_series": lasting(before, during), "promql_expr_test": [
-        {"expr": FIRING % among, "eval_time": f"{MINUTES}m", "exp_samples": samples}]}
+    test = {"interval": "1m", "input_series": input_series, "promql_expr_test": [
+        {"expr": query, "eval_time": f"{MINUTES}m", "exp_samples": samples}]}
     with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
         json.dump({"rule_files": [str(DOCS / "alerts.yml")], "tests": [test]}, file)
         file.flush()
@@ -129,6 +143,60 @@ class Formats(unittest.TestCase):
         promtool("check", "rules", c.path("board.yml"))
 
 
+class Histories(unittest.TestCase):
+    """Half hours that two scrapes cannot describe, in promtool's notation with a value a minute."""
+
+    def expect(self, history, *alerts):
+        """Exactly these fire, at any time."""
+        names = [f"Flotilla{alert}" for alert in alerts]
+        Incidents.provoked.update(names)
+        expect_alerts([{"series": series, "values": values} for series, values in history.items()], EVER_FIRED, names)
+
+    def calls(self, kind="write", instance="a", **outcomes):
+        return {f'{CALLS}{{job="flotilla",instance="{instance}",kind="{kind}",outcome="{outcome}"}}': values
+                for outcome, values in ({"ok": "0x30", "failed": "0x30", "busy": "0x30"} | outcomes).items()}
+
+    def starts(self, values, instance="a", job="flotilla"):
+        return {f'process_start_time_seconds{{job="{job}",instance="{instance}"}}': values}
+
+    def test_an_idle_cluster_is_silent(self):
+        self.expect(self.calls(failed="70x30") | self.starts("1x30")
+                    | {'flotilla_range_refused_no_space_total{job="flotilla"}': "70x30"})
+
+    def test_conflicts_and_declined_reservations_are_silent(self):
+        self.expect(self.calls("commit", refused="0+900x30") | self.calls("hold", refused="0+900x30"))
+
+    def test_one_election_is_silent(self):
+        self.expect(self.calls(ok="0+600x30", failed="0x9 9000 18000x19", busy="0x9 9000x20"))
+
+    def test_stray_failures_are_silent(self):
+        self.expect(self.calls(ok="0+3x30", failed="0+1x30", busy="0+1x30"))
+        self.expect(self.calls(ok="0+6000x30", failed="0+60x30", busy="0+60x30"))
+
+    def test_a_rolling_upgrade_and_its_rollback_are_silent(self):
+        """A server restarts every two minutes, misses a scrape, and then fails calls for five seconds."""
+        history = {}
+        for number in range(6):
+            first = f"x{2 * number + 1} stale"
+            history |= self.starts(f"1{first} 2x10 stale 3x20", number)
+            history |= self.calls(instance=number, ok=f"0+600{first} 0+600x10 stale 0+600x20",
+                                  failed=f"0{first} 0 50x9 stale 0 50x19")
+        self.expect(history)
+
+    def test_reads_do_not_hide_failing_writes(self):
+        for outcome, alert in ("failed", "CallsFail"), ("timeout", "CallsFail"), ("busy", "CallsTurnedAway"):
+            self.expect(self.calls("read", ok="0+90000x30") | self.calls(ok="0+90x30", **{outcome: "0+10x30"}), alert)
+
+    def test_a_small_disk_refuses_writes_with_a_fifth_free(self):
+        self.expect({"flotilla_storage_disk_bytes": "1000x30", "flotilla_storage_disk_free_bytes": "200x30",
+                     "flotilla_range_refused_no_space_total": "0x20 1x9"}, "DiskRefusesWrites")
+
+    def test_a_server_keeps_restarting(self):
+        self.expect(self.starts("1x7 2x7 3x7 4x7"), "ProcessRestarts")
+        self.expect(self.starts("1 stale _ 2 stale _ 3 stale _ 4 stale"), "ProcessRestarts")
+        self.expect(self.starts("1+1x30", job="another"))
+
+
 class Incidents(unittest.TestCase):
     """In the order of their names: the faults add up."""
     provoked = set()
@@ -148,7 +216,8 @@ class Incidents(unittest.TestCase):
             written = run(put())[0] == 0
             status, during = c.status(), scrape_all()
             healthy = all(s and s["healthy"] for s in (status, c.status()))
-            return written and healthy and not slow_writes(self.before, during) and during
+            suffered = slow_writes(self.before, during) or failed_writes(self.before, during)
+            return written and healthy and not suffered and during
         during = wait_until("the cluster is calm", calm, 120)
         if not own_disk:
             during = {series: value for series, value in during.items() if "_disk_" not in series}
@@ -244,7 +313,8 @@ class Incidents(unittest.TestCase):
 
     def test_1_reads_and_bulk_work_are_no_slow_writes(self):
         def gains(series, kind):
-            return f'kind="{kind}"' in series and float(re.search(r'le="(.*?)"', series)[1]) > 4
+            bound = re.search(r'\ble="(.*?)"', series)
+            return f'kind="{kind}"' in series and bound is not None and float(bound[1]) > 4
         for kind, alerts in [("ledger", ["FlotillaWritesSlow"]), ("scan", []), ("bulk", [])]:
             later = {series: now + gains(series, kind) for series, now in self.before.items()}
             expect_firing(self.before, later, alerts, "FlotillaWritesSlow")
@@ -294,6 +364,17 @@ class Incidents(unittest.TestCase):
         self.addCleanup(resize_disk, 1 << 30)
         wait_until("it is noticed", lambda: sample(c.placement, "flotilla_storage_disk_bytes") < 1 << 30, poll_s=0.1)
         self.expect("DiskAlmostFull")
+
+        def refused():
+            """A sixth stays free, which is below the reserve, even if the servers delete files."""
+            resize_disk(shutil.disk_usage(c.directory).used * 120 // 100)
+            run(["put", "key", "value", "--router", c.router_address, "--timeout-ms", 300])
+            during = scrape_all()
+            return failed_writes(self.before, during) >= 5 and any(
+                count > self.before[series] for series, count in during.items() if "no_space" in series)
+        self.before = scrape_all()
+        wait_until("writes fail for lack of room", refused, 120)
+        self.expect("DiskRefusesWrites", "CallsFail", silent=["ProcessRestarts"])
 
     def test_5_two_of_three_nodes_die(self):
         for node in c.nodes[1:]:
