@@ -23,28 +23,10 @@ void backup_piece_set_done(struct backup_piece_set *set) {
 
 /* ---- what is lost ---- */
 
+/* Only the archive's own checks give these two, for wrong bytes and for absent objects. Whatever
+ * the target refuses or fails to read may be intact. */
 bool backup_is_damage(enum status status) {
-    return status == STATUS_CORRUPTION || status == STATUS_MISMATCH || status == STATUS_IO ||
-           status == STATUS_INVALID;
-}
-
-static void on_probed(void *ctx, const struct backup_object_result *result) {
-    struct backup_archive *archive = ctx;
-    archive->operation.probing = false;
-    if (result->status != STATUS_OK && result->status != STATUS_NOT_FOUND)
-        backup_archive_fail(archive, STATUS_UNAVAILABLE, "cannot read the backup: %s",
-                            result->error);
-}
-
-bool backup_archive_passes_damage(struct backup_archive *archive, enum status status) {
-    struct backup_objects *objects = archive->config.objects;
-    if (!backup_is_damage(status)) return false;
-    if (status != STATUS_CORRUPTION && !archive->operation.probing) {
-        archive->operation.probing = true;
-        objects->get(objects, backup_manifest_name(archive->head.number).text,
-                     (struct backup_extent){0, 1}, on_probed, archive);
-    }
-    return true;
+    return status == STATUS_CORRUPTION || status == STATUS_MISMATCH;
 }
 
 static bool share_rows(const struct backup_coverage *a, const struct backup_coverage *b) {
@@ -109,7 +91,7 @@ static void on_arrived(void *ctx) {
     while (backup_walk_next(walk)) {
         if (walk->status == STATUS_OK) {
             extend_stretch(salvage, &walk->manifest);
-        } else if (backup_archive_passes_damage(salvage->archive, walk->status)) {
+        } else if (backup_is_damage(walk->status)) {
             end_stretch(salvage);
         } else {
             backup_archive_fail_walk(salvage->archive);

@@ -21,11 +21,6 @@ void backup_piece_set_add(struct backup_piece_set *set, const struct backup_piec
 bool backup_piece_set_has(const struct backup_piece_set *set, const struct backup_piece *piece);
 void backup_piece_set_done(struct backup_piece_set *set);
 
-/* Whether the operation goes on past a read that failed so. A volume that is gone fails like a bad
- * sector, so this also tries the newest manifest, and ends the operation later if that fails too.
- */
-bool backup_archive_passes_damage(struct backup_archive *archive, enum status status);
-
 /* Removes the damaged pieces from the list, and those that are lost with them. */
 void backup_manifest_drop_lost(struct backup_manifest *manifest,
                                const struct backup_piece_set *damaged);

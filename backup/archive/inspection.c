@@ -61,7 +61,7 @@ static bool continue_check(struct backup_inspection *inspection, struct backup_c
         check_row(check, &row);
     if (read == BACKUP_READ_WAIT) return true;
     enum status status = backup_piece_reader_status(check->reader);
-    if (status != STATUS_OK && !backup_archive_passes_damage(inspection->archive, status)) {
+    if (status != STATUS_OK && !backup_is_damage(status)) {
         backup_archive_fail(inspection->archive, status, "%s",
                             backup_piece_reader_error(check->reader));
         return false;

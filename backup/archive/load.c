@@ -23,7 +23,7 @@ static void on_bad_manifest(struct backup_archive *archive) {
     } else if ((archive->config.passes_damage && backup_is_damage(status)) ||
                (archive->load.passed && status == STATUS_CORRUPTION)) {
         backup_archive_load_remains(archive);
-    } else if (status == STATUS_CORRUPTION || status == STATUS_IO) {
+    } else if (status == STATUS_CORRUPTION) {
         backup_archive_fail(
             archive, status,
             "%s; put back a good copy, or restart the backup, which then copies all keys anew. "

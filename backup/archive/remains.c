@@ -33,7 +33,7 @@ static void on_arrived(void *ctx) {
         if (walk->status == STATUS_OK) {
             for (size_t i = 0; i < walk->manifest.piece_count; i++)
                 backup_catalog_add_piece(&archive->stretch, &walk->manifest.pieces[i], 0);
-        } else if (backup_archive_passes_damage(archive, walk->status)) {
+        } else if (backup_is_damage(walk->status)) {
             end_stretch(archive);
         } else {
             backup_archive_fail_walk(archive);
@@ -69,12 +69,9 @@ static void on_candidate_arrived(void *ctx) {
     struct backup_walk *walk = &archive->walk;
     if (!backup_walk_next(walk)) return;
     const uint64_t steps = archive->load.newest - walk->last;
-    /* A second read error is more likely a volume that has gone. */
-    const bool damaged =
-        walk->status == STATUS_CORRUPTION || (walk->status == STATUS_IO && steps == 0);
     if (walk->status == STATUS_OK)
         adopt_head(archive, &walk->manifest);
-    else if (!damaged)
+    else if (walk->status != STATUS_CORRUPTION)
         backup_archive_fail_walk(archive);
     else if (walk->last > 1 && steps < STEPS_BACK_MAX)
         backup_walk_start(walk, walk->last - 1, walk->last - 1, on_candidate_arrived, archive);

@@ -16,7 +16,6 @@ struct backup_operation {
     void *ctx;
     void *state;                     /* freed at the end */
     void (*state_done)(void *state); /* optional */
-    bool probing;                    /* damage.c is asking whether the target still works */
 };
 
 /* The state of load.c. */

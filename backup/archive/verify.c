@@ -62,7 +62,7 @@ static void on_arrived(void *ctx) {
     while (backup_walk_next(walk)) {
         if (walk->status == STATUS_OK) {
             verifying->verify->manifests++;
-        } else if (backup_archive_passes_damage(archive, walk->status)) {
+        } else if (backup_is_damage(walk->status)) {
             backup_inspection_report(inspection, buf_text(&walk->error), "");
         } else {
             backup_archive_fail_walk(archive);

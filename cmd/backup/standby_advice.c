@@ -49,7 +49,15 @@ static const char *at_primary(enum backup_task task, const struct backup_standby
     return task == BACKUP_SWITCH && has_waited ? ". The cluster still serves clients" : "";
 }
 
+/* A target ends a read so when it refuses or fails, and the object may well be intact. */
+static bool may_be_intact(enum status status) {
+    return status == STATUS_INVALID || status == STATUS_IO || status == STATUS_UNAVAILABLE ||
+           status == STATUS_TIMEOUT || status == STATUS_BUSY;
+}
+
 static const char *after_stop(enum backup_task task, const struct backup_standby_report *report) {
+    if (task == BACKUP_FOLLOW && may_be_intact(report->own.status))
+        return ". Mend that and run the command again; the standby goes on from its moment";
     if (task == BACKUP_FOLLOW)
         return ". If you can mend that, run the command again. Otherwise follow with an emptied "
                "cluster, but only if the primary has all its data: after a loss or an unsafe "

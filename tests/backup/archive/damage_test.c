@@ -74,14 +74,27 @@ Test(backup_damage, an_old_manifest_costs_only_the_moments_up_to_the_next_base) 
     expect_spared(40);
 }
 
-Test(backup_damage, an_unreadable_piece_is_damage) {
+static void expect_no_verdict(struct backup_name unreadable, uint64_t ts) {
+    struct backup_archive *reader = new_archive();
+    struct backup_plan plan = {0};
+    struct backup_plan_check check = {0};
+    MUST(backup_archive_open, reader);
+    store->faults.unreadable = unreadable.text;
+    cr_assert_eq(AWAIT(backup_archive_plan_intact, reader, ts, &check, &plan), STATUS_IO);
+    cr_assert_eq(check.found.problem_count, 0);
+    cr_assert_eq(AWAIT(backup_archive_verify, reader, &verified), STATUS_IO);
+    expect_text(answer.error, unreadable.text);
+    cr_assert(verified.problem_count == 0 && verified.spared_ts == 0);
+    store->faults.unreadable = NULL;
+}
+
+Test(backup_damage, an_unreadable_piece_is_no_damage_until_it_is_removed) {
     struct backup_archive *writer = new_writer();
     add(writer, 0, 10);
-    add(writer, 10, 20);
-    const struct backup_name base = add(writer, 0, 20);
-    store->faults.unreadable = base.text;
-    expect_spared(20);
-    expect_text(buf_text(&verified.problems), base.text);
+    const struct backup_name changes = add(writer, 10, 20);
+    expect_no_verdict(changes, 20);
+    memory_objects_erase(store, changes.text);
+    expect_spared(10);
 }
 
 Test(backup_damage, a_target_that_is_gone_is_not_tried_piece_by_piece) {
@@ -93,8 +106,8 @@ Test(backup_damage, a_target_that_is_gone_is_not_tried_piece_by_piece) {
     while (verified.pieces == 0)
         cr_assert(turn());
     store->faults.unreadable = "";
-    cr_assert_eq(wait_for(&verifying), STATUS_UNAVAILABLE);
-    cr_assert(verified.problem_count < 30 && verified.spared_ts == 0);
+    cr_assert_eq(wait_for(&verifying), STATUS_IO);
+    cr_assert(verified.problem_count == 0 && verified.spared_ts == 0);
 }
 
 /* Manifest 1 is the claim, 2 and 5 have bases, and 7 is the newest. */
@@ -148,9 +161,14 @@ Test(backup_damage, a_reader_follows_a_writer_that_has_not_noticed_the_damage) {
     cr_assert_eq(verified.spared_ts, 60);
 }
 
-Test(backup_damage, the_newest_manifest_may_be_unreadable) {
-    seven_manifests(100);
-    const struct backup_name newest = backup_manifest_name(7);
-    store->faults.unreadable = newest.text;
-    expect_spared(40);
+Test(backup_damage, an_unreadable_manifest_is_no_damage) {
+    for (uint64_t number = 1; number <= 7; number++) {
+        seven_manifests(100);
+        const struct backup_name name = backup_manifest_name(number);
+        store->faults.unreadable = name.text;
+        cr_assert_eq(AWAIT(backup_archive_open, new_archive()), STATUS_IO);
+        cr_assert_null(strstr(answer.error, "moment"), "%s", answer.error);
+        store->faults.unreadable = NULL;
+    }
+    expect_no_verdict(backup_manifest_name(6), 50);
 }

@@ -111,6 +111,19 @@ class S3(unittest.TestCase):
         self.s3.unreadable = True
         self.assertIn("AccessDenied", self.command("backup", "list", "--from", "s3://b/p", code=1))
 
+    def test_a_refused_piece_is_no_damage(self):
+        self.use_environment()
+        self.put()
+        self.back_up()
+        verify = ["backup", "verify", "--from", "s3://b/p"]
+        for name in "AccessDenied", "InvalidAccessKeyId", "InvalidObjectState":
+            self.s3.piece_answers = [s3_mock.error(403, name)] * 100
+            said = self.command(*verify, code=1)
+            self.assertIn(name, said)
+            self.assertNotRegex(said, "damaged|--at|--full")
+        self.s3.piece_answers = [s3_mock.error(400, "ThrottlingException")]
+        self.assertIn("intact", self.command(*verify))
+
     def test_objects_that_a_copy_gave_another_type_are_read(self):
         self.use_environment()
         self.back_up()

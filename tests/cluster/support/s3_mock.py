@@ -66,6 +66,7 @@ class Server(http.server.ThreadingHTTPServer):
         self.encrypted = False  # ETags are no MD5
         self.only_prefix = ""  # of listings; access to a missing object is then denied
         self.unreadable = False  # access to every object is denied
+        self.piece_answers = []  # to the next downloads of pieces
 
     def __enter__(self):
         threading.Thread(target=self.serve_forever, args=[0.02]).start()
@@ -116,6 +117,8 @@ class Server(http.server.ThreadingHTTPServer):
         return 200, b"", self.tag(key)
 
     def get(self, key, first, last):
+        if "/piece/" in key and self.piece_answers:
+            return self.piece_answers.pop()
         if self.unreadable or (self.only_prefix and key not in self.objects):
             return error(403, "AccessDenied")
         if key not in self.objects:
