@@ -17,6 +17,7 @@ rpc_backup_sources = files(
   'target/s3_provider.c',
   'target/s3_refusal.c',
   'target/s3_reply.c',
+  'target/s3_signature.c',
   'target/s3_web_identity.c',
   'target/store.c',
   'target/volume.c',

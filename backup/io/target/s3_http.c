@@ -1,15 +1,18 @@
 #include "backup/io/target/s3_http.h"
 
 #define CURL_DISABLE_TYPECHECK /* its macros would hide the table's fields */
+#include <ctype.h>
 #include <curl/curl.h>
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <openssl/md5.h>
-#include <openssl/sha.h>
+#include <strings.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "backup/io/blocking.h"
 #include "backup/io/library.h"
+#include "backup/io/target/s3_signature.h"
 #include "backup/io/url.h"
 #include "base/assert.h"
 #include "base/memory.h"
@@ -40,7 +43,7 @@ struct backup_s3_http {
     struct {
         CURL_FUNCTIONS(BACKUP_LIBRARY_FIELD)
     } api;
-    char *endpoint, *signing;
+    char *endpoint, *host, *region;
     char *ca_file; /* or NULL */
     bool is_local;
     CURL *handles[BACKUP_BLOCKING_THREADS_MAX]; /* each keeps its connection */
@@ -50,7 +53,8 @@ struct exchange {
     const struct backup_s3_http *http;
     const struct backup_s3_message *message;
     struct backup_s3_answer *answer;
-    struct buf md5; /* of an upload, in hexadecimal */
+    struct buf signed_headers; /* as backup_s3_signing takes them */
+    struct buf md5;            /* of an upload, in hexadecimal */
     CURL *handle;
     struct curl_slist *headers;
     curl_off_t sent_bytes;
@@ -78,6 +82,15 @@ static const char *foreign_ca_file(void) {
     return *file;
 }
 
+/* The Host header leaves out the scheme's own port. */
+static char *host_header(const char *endpoint, struct slice host) {
+    const char *usual = strncasecmp(endpoint, "https:", 6) == 0 ? ":443" : ":80";
+    struct buf text = buf_from_slice(host);
+    char *port = strrchr(buf_text(&text), ':');
+    if (port && strcmp(port, usual) == 0) text.len -= strlen(usual);
+    return buf_text(&text);
+}
+
 static enum status set_server(struct backup_s3_http *http, const struct backup_s3_server *server,
                               struct buf *error) {
     const char *endpoint = server->endpoint ? server->endpoint : "";
@@ -96,9 +109,8 @@ static enum status set_server(struct backup_s3_http *http, const struct backup_s
     http->is_local = slice_has_prefix(host, SLICE_LITERAL("127.0.0.1:")) ||
                      slice_has_prefix(host, SLICE_LITERAL("localhost:")) ||
                      slice_has_prefix(host, SLICE_LITERAL("[::1]"));
-    struct buf signing = {0};
-    buf_printf(&signing, "aws:amz:%s:s3", region);
-    http->signing = buf_text(&signing);
+    http->host = host_header(endpoint, host);
+    http->region = memory_copy_text(region);
     const char *ca_file = server->ca_file ? server->ca_file : foreign_ca_file();
     if (ca_file) http->ca_file = memory_copy_text(ca_file);
     return STATUS_OK;
@@ -134,41 +146,52 @@ void backup_s3_http_free(struct backup_s3_http *http) {
     for (size_t i = 0; i < BACKUP_BLOCKING_THREADS_MAX; i++)
         if (http->handles[i]) http->api.curl_easy_cleanup(http->handles[i]);
     memory_free(http->endpoint);
-    memory_free(http->signing);
+    memory_free(http->host);
+    memory_free(http->region);
     memory_free(http->ca_file);
     memory_free(http);
 }
 
-static void add_header(struct exchange *exchange, const char *line) {
-    exchange->headers = exchange->http->api.curl_slist_append(exchange->headers, line);
+static void add_header(struct exchange *exchange, const char *name, const char *value) {
+    struct buf line = {0};
+    buf_printf(&line, "%s: %s", name, value);
+    exchange->headers = exchange->http->api.curl_slist_append(exchange->headers, buf_text(&line));
     ASSERT(exchange->headers);
+    buf_done(&line);
 }
 
-static void add_header_take(struct exchange *exchange, struct buf *line) {
-    add_header(exchange, buf_text(line));
-    buf_done(line);
-}
-
-static void append_hex(struct buf *text, struct slice bytes) {
-    for (size_t i = 0; i < bytes.len; i++)
-        buf_printf(text, "%02x", bytes.data[i]);
+/* The signature needs these calls in the alphabetical order of the names. */
+static void add_signed_header(struct exchange *exchange, const char *name, const char *value) {
+    add_header(exchange, name, value);
+    for (const char *letter = name; *letter; letter++)
+        buf_append_byte(&exchange->signed_headers, (uint8_t)tolower(*letter));
+    buf_printf(&exchange->signed_headers, ":%s\n", value);
 }
 
 /* The hash makes the server refuse a body that was damaged on its way. */
-static void sign(struct exchange *exchange, struct slice body) {
+static void sign(struct exchange *exchange, const char *method, struct slice body) {
     const struct backup_s3_credentials *credentials = exchange->message->credentials;
-    SET(exchange, CURLOPT_AWS_SIGV4, exchange->http->signing);
-    SET(exchange, CURLOPT_USERNAME, credentials->key_id.data);
-    SET(exchange, CURLOPT_PASSWORD, credentials->key.data);
-    uint8_t hash[SHA256_DIGEST_LENGTH];
-    ASSERT(SHA256(body.data, body.len, hash));
-    struct buf line = {0};
-    buf_printf(&line, "x-amz-content-sha256: ");
-    append_hex(&line, slice_make(hash, sizeof(hash)));
-    add_header_take(exchange, &line);
-    if (credentials->token.len == 0) return;
-    buf_printf(&line, "x-amz-security-token: %s", (const char *)credentials->token.data);
-    add_header_take(exchange, &line);
+    const time_t now = time(NULL);
+    struct tm parts;
+    char date[32];
+    ASSERT(gmtime_r(&now, &parts) && strftime(date, sizeof(date), "%Y%m%dT%H%M%SZ", &parts) > 0);
+    struct buf hash = {0}, authorization = {0};
+    backup_s3_append_sha256(&hash, body);
+    add_signed_header(exchange, "x-amz-content-sha256", buf_text(&hash));
+    add_signed_header(exchange, "x-amz-date", date);
+    if (credentials->token.len > 0)
+        add_signed_header(exchange, "x-amz-security-token", (const char *)credentials->token.data);
+    const struct backup_s3_signing signing = {.method = method,
+                                              .region = exchange->http->region,
+                                              .resource = exchange->message->resource,
+                                              .headers = slice_from_buf(&exchange->signed_headers),
+                                              .body_sha256 = buf_text(&hash),
+                                              .time = date,
+                                              .credentials = credentials};
+    backup_s3_signature_append(&authorization, &signing);
+    add_header(exchange, "Authorization", buf_text(&authorization));
+    buf_done(&authorization);
+    buf_done(&hash);
 }
 
 /* Object Lock demands a checksum, and every server knows this one. An OpenSSL that has only its
@@ -177,33 +200,40 @@ static void add_md5(struct exchange *exchange, struct slice body) {
     uint8_t hash[MD5_DIGEST_LENGTH], base64[2 * MD5_DIGEST_LENGTH];
     if (!EVP_Q_digest(NULL, "MD5", "-fips", body.data, body.len, hash, NULL)) return;
     ASSERT(EVP_EncodeBlock(base64, hash, sizeof(hash)) > 0);
-    append_hex(&exchange->md5, slice_make(hash, sizeof(hash)));
-    struct buf line = {0};
-    buf_printf(&line, "Content-MD5: %s", (const char *)base64);
-    add_header_take(exchange, &line);
+    backup_s3_append_hex(&exchange->md5, slice_make(hash, sizeof(hash)));
+    add_signed_header(exchange, "Content-MD5", (const char *)base64);
 }
 
 static void add_range(struct exchange *exchange, struct backup_extent extent) {
-    struct buf line = {0};
-    buf_printf(&line, "Range: bytes=%" PRIu64 "-", extent.offset);
-    if (extent.len <= UINT32_MAX) buf_printf(&line, "%" PRIu64, extent.offset + extent.len - 1);
-    add_header_take(exchange, &line);
+    struct buf range = {0};
+    buf_printf(&range, "bytes=%" PRIu64 "-", extent.offset);
+    if (extent.len <= UINT32_MAX) buf_printf(&range, "%" PRIu64, extent.offset + extent.len - 1);
+    add_signed_header(exchange, "Range", buf_text(&range));
+    buf_done(&range);
 }
 
 static void set_message(struct exchange *exchange) {
+    static const char *const methods[] = {[BACKUP_S3_GET] = "GET",
+                                          [BACKUP_S3_PUT] = "PUT",
+                                          [BACKUP_S3_DELETE] = "DELETE",
+                                          [BACKUP_S3_POST] = "POST"};
     const struct backup_s3_message *message = exchange->message;
     const struct slice body = message->body.len > 0 ? message->body : SLICE_LITERAL("");
-    if (message->credentials) sign(exchange, body);
+    const bool is_put = message->method == BACKUP_S3_PUT;
+    if (is_put) {
+        add_md5(exchange, body);
+        add_signed_header(exchange, "Content-Type", "application/octet-stream");
+    }
+    add_signed_header(exchange, "Host", exchange->http->host);
+    if (is_put) add_signed_header(exchange, "If-None-Match", "*");
     if (message->extent.len > 0) add_range(exchange, message->extent);
-    if (message->method == BACKUP_S3_DELETE) SET(exchange, CURLOPT_CUSTOMREQUEST, "DELETE");
-    if (message->method == BACKUP_S3_GET || message->method == BACKUP_S3_DELETE) return;
-    SET(exchange, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.len);
-    SET(exchange, CURLOPT_POSTFIELDS, body.data);
-    if (message->method == BACKUP_S3_POST) return;
-    SET(exchange, CURLOPT_CUSTOMREQUEST, "PUT");
-    add_md5(exchange, body);
-    add_header(exchange, "Content-Type: application/octet-stream");
-    add_header(exchange, "If-None-Match: *");
+    if (message->credentials) sign(exchange, methods[message->method], body);
+    if (is_put || message->method == BACKUP_S3_POST) {
+        SET(exchange, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.len);
+        SET(exchange, CURLOPT_POSTFIELDS, body.data);
+    }
+    if (is_put || message->method == BACKUP_S3_DELETE)
+        SET(exchange, CURLOPT_CUSTOMREQUEST, methods[message->method]);
 }
 
 static size_t on_bytes(char *bytes, size_t size, size_t count, void *ctx) {
@@ -292,6 +322,7 @@ enum status backup_s3_http_send(struct backup_s3_http *http, uint32_t thread_idx
     read_head(&exchange);
     http->api.curl_easy_reset(exchange.handle);
     http->api.curl_slist_free_all(exchange.headers);
+    buf_done(&exchange.signed_headers);
     buf_done(&exchange.md5);
     /* A server that refuses an upload may close the connection before all of it is sent. */
     if (exchange.result == CURLE_OK || answer->code == 412) return STATUS_OK;

@@ -15,8 +15,8 @@ enum backup_s3_method { BACKUP_S3_GET, BACKUP_S3_PUT, BACKUP_S3_DELETE, BACKUP_S
 
 struct backup_s3_message {
     enum backup_s3_method method;
-    /* "/BUCKET/KEY" or "/BUCKET?QUERY". libcurl 7.88 signs it as it is, so the query must be sorted
-     * and encoded. */
+    /* "/BUCKET/KEY" or "/BUCKET?QUERY". It is signed as it is, so the query must be sorted and
+     * encoded. */
     const char *resource;
     struct slice body;                               /* PUT: a new object. POST: a form. */
     struct backup_extent extent;                     /* GET of an object */

@@ -105,6 +105,14 @@ class S3(unittest.TestCase):
         self.s3.locked, self.s3.encrypted, self.s3.only_prefix = True, True, "p/"
         subprocess.run([CHECK, "s3://b/p"], check=True, timeout=300)
 
+    def test_a_token_with_a_plus_sign_is_signed_as_it_is_sent(self):
+        self.use_environment()
+        self.s3.secret, self.s3.token = SECRET, "1aB+c/D9=="
+        self.back_up()
+        self.command("backup", "verify", "--from", "s3://b/p")
+        self.s3.secret = "another"
+        self.assertIn("SignatureDoesNotMatch", self.back_up(code=1))
+
     def test_a_denied_object_is_not_taken_for_missing(self):
         self.use_environment()
         self.back_up()

@@ -4,6 +4,7 @@ import base64
 import contextlib
 import datetime
 import hashlib
+import hmac
 import http.server
 import re
 import threading
@@ -17,6 +18,23 @@ def error(code, name):
 
 def xml(**elements):
     return "".join(f"<{name}>{text}</{name}>" for name, text in elements.items())
+
+
+def is_signed(request, secret):
+    """Checks Signature Version 4 as a server does: from the decoded query."""
+    scope, names, signature = re.search(r"=.*?/(.*), SignedHeaders=(.*), Signature=(.*)",
+                                        request.headers["Authorization"]).groups()
+    url = urllib.parse.urlsplit(request.path)
+    pairs = sorted(urllib.parse.parse_qsl(url.query, keep_blank_values=True))
+    lines = [request.command, url.path, urllib.parse.urlencode(pairs, quote_via=urllib.parse.quote),
+             *(f"{name}:{request.headers[name]}" for name in sorted(names.split(";"))), "", names,
+             request.headers["x-amz-content-sha256"]]
+    digest = hashlib.sha256("\n".join(lines).encode()).hexdigest()
+    text = f"AWS4-HMAC-SHA256\n{request.headers['x-amz-date']}\n{scope}\n{digest}"
+    key = f"AWS4{secret}".encode()
+    for part in *scope.split("/"), text:
+        key = hmac.digest(key, part.encode(), "sha256")
+    return key.hex() == signature
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -46,7 +64,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Server(http.server.ThreadingHTTPServer):
-    """Serves while it is open as a context. It checks no signature."""
+    """Serves while it is open as a context."""
 
     request_queue_size = 32
 
@@ -59,6 +77,8 @@ class Server(http.server.ThreadingHTTPServer):
         self.forms = []  # that the token service has received
         self.instead = {}  # by method: the answer to every such request
         self.delays_s = {}  # of downloads, by a part of their paths
+        self.secret = None  # if set, signatures are checked against this key
+        self.token = None  # if set, each listing begins with an empty page that gives this token
         self.expired = set()  # key ids
         self.session_s = 3600
         self.content_type = "application/octet-stream"  # of every object
@@ -82,6 +102,8 @@ class Server(http.server.ThreadingHTTPServer):
             return self.instead.get("POST") or self.session()
         key_id, region = re.search(r"=(.*?)/\d+/(.*?)/", request.headers["Authorization"]).groups()
         self.signers.append((key_id, region, request.headers["x-amz-security-token"]))
+        if self.secret and not is_signed(request, self.secret):
+            return error(403, "SignatureDoesNotMatch")
         if key_id in self.expired:
             return error(400, "ExpiredToken")
         return self.instead.get(request.command) or self.perform(request, sent)
@@ -96,6 +118,9 @@ class Server(http.server.ThreadingHTTPServer):
     def perform(self, request, sent):
         url = urllib.parse.urlsplit(request.path)
         key, query = url.path.removeprefix("/b/"), dict(urllib.parse.parse_qsl(url.query))
+        if query and self.token and not {"start-after", "continuation-token"} & set(query):
+            page = xml(IsTruncated="true", NextContinuationToken=self.token)
+            return 200, xml(ListBucketResult=page).encode(), {}
         if query:
             return self.listing(query.get("prefix", ""), query.get("start-after", ""))
         if request.command == "PUT":
