@@ -89,7 +89,7 @@ struct backup_restore_report {
     enum status status;
     const char *error;
     bool uncovered; /* NOT_FOUND: the backup has moments, but not the one that was asked for */
-    bool damaged;   /* an object of the backup is damaged, missing or unreadable */
+    bool damaged;   /* an object of the backup has wrong bytes, or is absent */
     bool denied;    /* a node has missed a permission */
     bool finished_before; /* OK: an earlier run had opened the cluster, and nothing has changed */
 };
