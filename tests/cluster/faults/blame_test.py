@@ -16,7 +16,7 @@ from metrics import metric
 
 class Blame(unittest.TestCase):
     def lose_majority(self, signal_number):
-        """Keys before "m" stay available."""
+        """Keys before "m" stay available, but for one that a write across both has locked."""
         self.cluster = self.enterContext(Cluster(nodes=4, split_keys="m"))
         self.kv, services = cluster.generated_client(self.cluster.directory)
         self.store = services.KeyValueStub(
@@ -28,7 +28,14 @@ class Blame(unittest.TestCase):
         self.survivor = self.cluster.nodes[self.cluster.leader_of("a")[1]]
         ours, theirs = ({self.cluster.nodes[self.cluster.index_of(n)] for n in each["nodes"]}
                         for each in (healthy, lost))
-        for node in ((theirs - ours).pop(), (theirs & ours - {self.survivor}).pop()):
+        victims = (theirs - ours).pop(), (theirs & ours - {self.survivor}).pop()
+        for node in victims:
+            node.child.send_signal(signal.SIGSTOP)
+        # A router that knew of the loss would not begin this write.
+        holder = self.store.Write.future(self.add(b"z/anchor", b"a/locked"), timeout=90)
+        self.addCleanup(holder.cancel)
+        wait_until("the key is locked", lambda: metric(self.survivor, "range_locks"))
+        for node in victims:
             node.child.send_signal(signal_number)
         wait_until("the lease is over", lambda: self.store.Get.future(
             self.kv.GetRequest(key=b"z"), timeout=1).exception())
@@ -58,9 +65,6 @@ class Blame(unittest.TestCase):
             self.assertEqual(set(re.findall(r"range (\d+)", text)), {str(self.lost_id)}, text)
 
     def check_all(self):
-        holder = self.store.Write.future(self.add(b"z/anchor", b"a/locked"), timeout=60)
-        self.addCleanup(holder.cancel)
-        wait_until("the key is locked", lambda: metric(self.survivor, "range_locks"))
         commands = [
             self.start("write", "--put", "b 1", "--put", "y 1"),
             self.start("write", "--put", "x 1", "--put", "c 1"),
