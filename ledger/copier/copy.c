@@ -30,7 +30,7 @@ static enum ledger_step judge_source(struct ledger_copier *copier, struct ledger
     job->claimed_traces = ledger_job_copy_traces(copier, job);
     if (!checks_source(copier)) return LEDGER_STEP_NEXT;
     (void)ledger_proof_end(&copier->proof); /* the verdict is enough */
-    ledger_recall_end(&copier->recall, &copier->walk, false, false);
+    ledger_recall_end(&copier->recall, &copier->walk, false, false, false);
     if (!copier->link->config.accepts_damage) object_to_copy(copier, job);
     if (copier->refusal.len > 0) return ledger_step_give_up(copier, job);
     ledger_source_conclude(copier, job);

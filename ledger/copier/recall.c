@@ -243,11 +243,13 @@ void ledger_recall_take(struct ledger_recall *recall, const struct ledger_pair *
 }
 
 void ledger_recall_end(struct ledger_recall *recall, const struct ledger_walk *walk,
-                       bool restores_nothing, bool mends) {
+                       bool restores_nothing, bool mends, bool is_sound) {
     const struct ledger_traces *traces = &recall->claim->traces;
     const uint64_t dropped_at =
         traces->drop_count > 0 ? traces->drops[traces->drop_count - 1].moment : 0;
     recall->restores_nothing = restores_nothing && !recall->is_continued;
+    recall->newest_moment = walk->newest_moment;
+    recall->repeats_undo = is_sound && traces->undone > 0 && walk->newest_moment == traces->undone;
     recall->is_before_horizon = traces->horizon > 0 && walk->newest_moment <= traces->horizon;
     recall->mends_successor =
         mends && !traces->awaits_undo && dropped_at > 0 && walk->newest_moment > dropped_at;
@@ -267,7 +269,8 @@ static void object_for_deletions(const struct ledger_recall *recall, struct buf 
         else
             buf_printf(out, ". This moment brings nothing of them back, so consent keeps the drop "
                             "in force, and leaves the ledger paused. ");
-    } else if (traces->awaits_undo && traces->drop_count == 0 && recall->restores_nothing) {
+    } else if (traces->awaits_undo && traces->drop_count == 0 && recall->restores_nothing &&
+               !recall->repeats_undo) {
         buf_printf(out, "It was paused as deleted, but this moment brings nothing back, so old ids "
                         "could pay again. Choose the last moment before the deletion. ");
     }
@@ -340,6 +343,8 @@ void ledger_recall_conclude(const struct ledger_recall *recall, struct arena *ar
         if (undoes(recall, i) || (drop == missed && would_forget(recall, drop))) continue;
         traces.drops[traces.drop_count++] = *drop;
     }
+    const bool is_undo = traces.awaits_undo || traces.drop_count < claim->traces.drop_count;
+    if (is_undo && !recall->restores_nothing) traces.undone = recall->newest_moment;
     traces.awaits_undo = traces.drop_count > 0 && !recall->mends_successor;
     *ret_opened = traces;
 }

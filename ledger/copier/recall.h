@@ -6,7 +6,8 @@
  *    to mend is no such repair: it is an undo with the wrong moment. If the books of
  *    that drop were not whole, the drop before it counts too.
  * 2. They must have no fact that a repair has left out.
- * 3. After `pause --deleted` or a tear, something must come back.
+ * 3. After `pause --deleted` or a tear, something must come back. But the last undo may be repeated
+ *    with all its steps, while the books are sound.
  * 4. Consent overrides the trace that the refusal names, and removes it. Nothing else is forgotten.
  *    But a repair that brings back nothing of a drop keeps that, since it may be a failed undo.
  * 5. What is left out is noted before any row changes. A drop counts as undone only when the ledger
@@ -36,7 +37,9 @@ struct ledger_recall {
     uint64_t fresh_count;                               /* of all those */
     struct buf transfer;                                /* the id of the last record */
     /* ---- after the walk ---- */
+    uint64_t newest_moment; /* of the source */
     bool restores_nothing, is_before_horizon;
+    bool repeats_undo;    /* the exception of rule 3 */
     bool mends_successor; /* the exception of rule 1 */
 };
 
@@ -47,7 +50,7 @@ void ledger_recall_take(struct ledger_recall *recall, const struct ledger_pair *
                         bool is_left_out);
 /* With `mends`, the ledger has books, and something to repair or to leave out. */
 void ledger_recall_end(struct ledger_recall *recall, const struct ledger_walk *walk,
-                       bool restores_nothing, bool mends);
+                       bool restores_nothing, bool mends, bool is_sound);
 /* Appends sentences on all that needs consent. A blank follows each. */
 void ledger_recall_object(struct ledger_recall *recall, struct buf *out);
 /* The last moment before the facts that would come back. 0: there are none, or a repair from then

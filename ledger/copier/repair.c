@@ -74,7 +74,7 @@ static enum ledger_step judge_books(struct ledger_copier *copier, struct ledger_
     const bool has_books = copier->proof.check != NULL;
     const bool has_work = !is_sound || survey->lacking_rows > 0 || survey->left_out > 0;
     ledger_recall_end(&copier->recall, &copier->walk, survey->lacking_rows == 0,
-                      (has_books && has_work) || job->is_committed);
+                      (has_books && has_work) || job->is_committed, is_sound);
     survey->has_other_history = !goes_back && survey->later_transfers > 0 &&
                                 survey->lacking_transfers > 0 &&
                                 (is_sound || survey->shared == 0) && !job->is_committed &&
@@ -85,9 +85,9 @@ static enum ledger_step judge_books(struct ledger_copier *copier, struct ledger_
 static enum ledger_step survey_books(struct ledger_copier *copier, struct ledger_job *job) {
     struct ledger_pair pair;
     enum ledger_read read;
-    /* Going back does not ask whether the present books are sound, except after a drop. */
+    /* Going back does not ask whether the present books are sound, except after a deletion. */
     const bool asks_soundness =
-        copier->link->config.task != LEDGER_TASK_GO_BACK || job->claim.traces.drop_count > 0;
+        copier->link->config.task != LEDGER_TASK_GO_BACK || has_open_deletion(copier, job);
     if (ledger_step_begins(copier)) {
         ASSERT(!copier->survey.claim);
         copier->survey =

@@ -4,7 +4,7 @@
 #include "base/codec.h"
 #include "ledger/rows/imports.h"
 
-#define HEAD_BYTES 10U
+#define HEAD_BYTES 18U
 #define FACT_BYTES 16U
 #define DROP_BYTES (16U + FACT_BYTES)
 #define TORN_BIT (UINT64_C(1) << 63)
@@ -35,8 +35,8 @@ static struct ledger_fact_name decode_fact(struct decoder *in) {
 }
 
 static bool are_none(const struct ledger_traces *traces) {
-    return !traces->awaits_undo && traces->horizon == 0 && traces->drop_count == 0 &&
-           traces->left_out_count == 0;
+    return !traces->awaits_undo && traces->horizon == 0 && traces->undone == 0 &&
+           traces->drop_count == 0 && traces->left_out_count == 0;
 }
 
 struct slice ledger_traces_encode(struct arena *arena, const struct ledger_traces *traces) {
@@ -45,6 +45,7 @@ struct slice ledger_traces_encode(struct arena *arena, const struct ledger_trace
     if (are_none(traces)) return SLICE_EMPTY;
     encode_u8(&out, traces->awaits_undo);
     encode_u64(&out, traces->horizon);
+    encode_u64(&out, traces->undone);
     encode_u8(&out, (uint8_t)traces->drop_count);
     for (uint32_t i = 0; i < traces->drop_count; i++) {
         encode_u64(&out, traces->drops[i].moment);
@@ -82,6 +83,7 @@ bool ledger_traces_decode(struct arena *arena, struct slice field,
     const uint8_t awaits_undo = decode_u8(&in);
     traces.awaits_undo = awaits_undo == 1;
     traces.horizon = decode_u64(&in);
+    traces.undone = decode_u64(&in);
     traces.drop_count = decode_u8(&in);
     if (awaits_undo > 1 || traces.drop_count > LEDGER_DROPS_MAX) return false;
     for (uint32_t i = 0; i < traces.drop_count; i++) {

@@ -1,7 +1,7 @@
 /* What drops and repairs leave in a ledger's catalog entry (catalog.h), for later commands to
  * consult. Only the copier changes these *traces*, and only together with the marker.
  *
- *   field  awaits_undo u8 ‖ horizon u64 ‖ drops u8 ‖ drop* ‖ fact*, which are left out and ascend
+ *   field  awaits_undo u8 ‖ horizon u64 ‖ undone u64 ‖ drops u8 ‖ drop* ‖ fact* (left out, sorted)
  *   drop   moment u64 ‖ facts u64, whose top bit says "torn" ‖ fact, the newest
  *   fact   key u64 ‖ version u64
  *
@@ -32,6 +32,7 @@ struct ledger_drop {
 struct ledger_traces {
     bool awaits_undo; /* it is paused as deleted: by `pause --deleted`, or by a part of an undo */
     uint64_t horizon; /* books up to this version may have left-out facts that are not listed */
+    uint64_t undone;  /* the newest version in the source of the last undo */
     uint32_t drop_count;
     struct ledger_drop drops[LEDGER_DROPS_MAX]; /* that are not undone, the oldest first */
     uint32_t left_out_count;

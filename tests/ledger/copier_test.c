@@ -915,6 +915,28 @@ Test(ledger_copier, after_a_raw_deletion_a_restore_must_bring_something_back) {
     cr_assert(!traces().awaits_undo);
 }
 
+Test(ledger_copier, all_steps_of_an_undo_may_be_repeated) {
+    book_the_past();
+    for (unsigned round = 0; round < 2; round++) {
+        take_snapshot();
+        if (round == 0)
+            succeed(TASK(DROP));
+        else
+            erase(PREFIX);
+        for (unsigned run = 0; run < 3; run++) {
+            succeed(TASK(PAUSE, .may_be_empty = true));
+            succeed(run == round ? TASK(GO_BACK) : TASK(RESTORE));
+            succeed(TASK(RESUME));
+            expect(make(calls_format("transfer t%u%u ada:-1 bob:1", round, run)), "done;");
+        }
+    }
+    /* That moment cannot replace what was booked after it. */
+    erase(record_of("t11"));
+    succeed(TASK(PAUSE, .may_be_empty = true));
+    expect_refusal(TASK(RESTORE), "brings nothing back");
+    expect_refusal(TASK(GO_BACK), "brings nothing back");
+}
+
 Test(ledger_copier, a_drop_can_be_undone_wherever_it_is_killed) {
     book_the_past();
     book_later();
@@ -1084,7 +1106,7 @@ Test(ledger_copier, traces_survive_their_bytes) {
     struct prng prng;
     prng_init(&prng, 114);
     for (uint32_t round = 1; round <= LEDGER_LEFT_OUT_MAX; round++) {
-        struct ledger_traces given = {round % 2, round % 3 ? prng_next(&prng) : 0,
+        struct ledger_traces given = {round % 2, round % 3 ? prng_next(&prng) : 0, prng_next(&prng),
                                       .left_out_count = round, .left_out = facts};
         struct ledger_traces read;
         facts[round - 1] = (struct ledger_fact_name){round, prng_next(&prng)};
@@ -1094,7 +1116,8 @@ Test(ledger_copier, traces_survive_their_bytes) {
         struct slice field = ledger_traces_encode(&rig.arena, &given);
         cr_assert(ledger_traces_decode(&rig.arena, field, &read));
         cr_assert(read.awaits_undo == given.awaits_undo && read.horizon == given.horizon &&
-                  read.drop_count == given.drop_count && read.left_out_count == round);
+                  read.undone == given.undone && read.drop_count == given.drop_count &&
+                  read.left_out_count == round);
         for (uint32_t i = 0; i < read.drop_count; i++) {
             cr_assert_arr_eq(&read.drops[i], &given.drops[i],
                              offsetof(struct ledger_drop, was_torn));
