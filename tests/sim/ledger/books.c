@@ -1,5 +1,6 @@
 /* Each call is repeated through any router until it is answered, as by a plain stub. */
 #include "base/numbers.h"
+#include "ledger/rows/catalog.h"
 #include "ledger/rows/catalog_requests.h"
 #include "tests/sim/ledger/archiving.h"
 #include "tests/sim/ledger/history.h"
@@ -92,10 +93,21 @@ static void judge_expiry(const struct expirer_port *port, const struct txn_comma
     if (!is_due) port->books->early_end = arena_copy(&port->books->arena, write->ops->key);
 }
 
+/* An expirer whose stale read has missed the catalog entry tries to make it, if it is absent. */
+static bool makes_entry(const struct txn_command *write) {
+    struct arena arena = {0};
+    struct slice ledger;
+    const bool is_entry = ledger_catalog_key_decode(&arena, write->ops->key, &ledger);
+    arena_done(&arena);
+    ASSERT(!is_entry || write->guard_count == write->op_count);
+    return is_entry;
+}
+
 static void submit_for_expirer(void *ctx, const struct router_request *request,
                                router_done_fn *done, void *done_ctx) {
     const struct expirer_port *port = ctx;
-    if (request->op == ROUTER_WRITE && request->command->op_count > 0)
+    if (request->op == ROUTER_WRITE && request->command->op_count > 0 &&
+        !makes_entry(request->command))
         judge_expiry(port, request->command);
     port_submit(port->router, request, done, done_ctx);
 }
