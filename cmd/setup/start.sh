@@ -56,15 +56,48 @@ install_server() { # kind
             >"$units/flotilla-$1@.service"
 }
 
+# Without its volume, the directory would be made in the bare mount point, and the unit tied to that.
+require_volume() { # kind, directory
+    absent=$({
+        findmnt --fstab --list -n -o TARGET || true
+        grep -sh '^ExecStartPre=.*--mountpoint' "$units/flotilla-$1@main.service.d"/*.conf |
+            sed 's/.* "\(.*\)"$/\1/'
+    } | while read -r volume; do
+        case $(readlink -m "$2")/ in "$volume"/*) mountpoint -q "$volume" || echo "$volume" ;; esac
+    done | head -n 1)
+    [ -z "$absent" ] ||
+        fail "mount $absent, which holds $2, and run this again. If it is gone for good, take it out of /etc/fstab and $units/flotilla-$1@main.service.d"
+}
+
+# ReadWritePaths= below a mount point would keep the volume in the unit after it is unmounted, so it
+# names the mount point. With RequiresMountsFor=, one failed mount would end the unit for good,
+# whereas a failed ExecStartPre= is repeated. That asks for the mounts of process 1, because in the
+# unit every writable path is a mount point, even for a command with +.
+describe_directory() { # directory
+    volume=$(findmnt --list -n -o TARGET --target "$1" | tail -n 1)
+    case $volume in
+    '' | / | /var) printf '[Service]\nReadWritePaths=%s\n' "$1" ;;
+    *)
+        cat <<END
+[Unit]
+After=$(systemd-escape --path --suffix=mount "$volume")
+[Service]
+ExecStartPre=+sh -c 'findmnt --task 1 --mountpoint "\$\$0" || ! echo "\$\$0 is not mounted"' "$volume"
+ReadWritePaths="$volume"
+END
+        ;;
+    esac
+}
+
 let_unit_write() { # kind, directory
     mkdir -p "$units/flotilla-$1@main.service.d"
-    printf '[Unit]\nRequiresMountsFor=%s\n[Service]\nReadWritePaths=%s\n' "$2" "$2" \
-        >"$units/flotilla-$1@main.service.d/directory.conf"
+    describe_directory "$2" >"$units/flotilla-$1@main.service.d/directory.conf"
 }
 
 open_backup_directory() {
     directory=$(sed -n 's,^to: /,/,p' /etc/flotilla/backup-main.yaml)
     [ -n "$directory" ] || return 0
+    require_volume backup "$directory"
     mkdir -p "$directory"
     if [ "$(stat -L -c %U "$directory")" != flotilla-backup ]; then
         [ -z "$(find "$directory/" -mindepth 1 -maxdepth 1 ! -name lost+found)" ] ||
@@ -79,6 +112,7 @@ open_backup_directory() {
 open_followed_directory() {
     directory=$(sed -n 's,^from: /,/,p' /etc/flotilla/standby-main.yaml)
     [ -n "$directory" ] || return 0
+    require_volume standby "$directory"
     if [ ! -d "$directory" ] || [ "$(stat -L -c %u "$directory")" -eq 0 ]; then
         fail "mount the primary's backup at $directory, and run this again"
     fi

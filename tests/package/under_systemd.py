@@ -13,6 +13,7 @@ import re
 import shutil
 import sys
 import unittest
+from typing import Any
 
 import machines
 from machines import PATIENCE_S, TOP, Machine, attempt, run, wait_until
@@ -20,6 +21,7 @@ from machines import PATIENCE_S, TOP, Machine, attempt, run, wait_until
 DEBIAN = pathlib.Path(__file__).resolve().parents[2] / "debian"
 UNPACKED = TOP / "unpacked"
 BACKUP = "/var/backups/flotilla"
+VOLUME = "/mnt/backups"
 ONLY_AT_A_STOP = "interval: 1h\n"  # so a backup has the last write only if its stop has worked
 OF_THE_SYSTEM = re.compile(r"ld-linux.*|lib(c|m|dl|rt|pthread|resolv)\.so\.\d")
 STAND_INS = {
@@ -57,6 +59,10 @@ def prepare_operator() -> None:
     for name, script in STAND_INS.items():
         write_script(TOP / "bin" / name, script)
     os.environ["PATH"] = f"{TOP}/bin:{machines.PATH}"
+
+
+def commands_of_steps(printed: str) -> list[list[str]]:
+    return [re.findall(r"(?m)^    (.*)", step) for step in re.split(r"(?m)^\d\. ", printed)[1:]]
 
 
 def newest_in_backup(directory: pathlib.Path) -> int:
@@ -134,8 +140,7 @@ class Machines(unittest.TestCase):
         printed = run("flotilla", "setup", TOP / "prod", *(host.name for host in hosts),
                       "--backup", BACKUP)
         append(TOP / f"prod/host-{first.name}/backup-main.yaml", ONLY_AT_A_STOP)
-        copies, starts, (check,) = (re.findall(r"(?m)^    (.*)", step)
-                                    for step in re.split(r"(?m)^\d\. ", printed)[1:])
+        copies, starts, (check,) = commands_of_steps(printed)
         for command in copies + starts:
             run("sh", "-c", command)
         self.assertRegex(run("sh", "-c", f"{check} {PATIENCE_S}"), r"(?m)^healthy$")
@@ -169,6 +174,79 @@ class Machines(unittest.TestCase):
         run("sh", "-c", f"{check} {PATIENCE_S}")
         self.assertEqual(run("sh", "-c", f"{client} get last").strip(), "1")
         self.assertEqual(first.show(units[1], "StatusText"), "")
+
+    def give_volume(self, host: Machine) -> None:
+        """VOLUME is a share of /srv/export, which mounts only while the file /srv/up exists. Anyone
+        may write to the bare mount point, so only the unit keeps a backup out of it."""
+        for disk in "disk1", "disk2":
+            (host.root / "srv" / disk).mkdir()
+            run("mount", "-t", "tmpfs", "-o", "mode=755", "none", host.root / "srv" / disk)
+        write_script(host.root / "usr/sbin/mount.share",
+                     '[ -e /srv/up ] && exec mount --bind /srv/export/ "$2"; exit 32')
+        append(host.root / "etc/fstab", f"files:/export {VOLUME} share _netdev 0 0\n")
+        host.sh(f"mkdir -m 777 {VOLUME}; ln -s disk1 /srv/export; touch /srv/up")
+        host.shut_down("poweroff")  # it sees the disks only after a boot
+        host.power_on()
+        host.wait_booted()
+
+    def test_a_backup_follows_its_volume(self) -> None:
+        first, *_ = hosts = [self.boot(number, False) for number in (5, 6, 7)]
+        unit, place = "flotilla-backup@main", f"{VOLUME}/prod"
+        self.give_volume(first)
+        printed = run("flotilla", "setup", TOP / "mounted", *(host.name for host in hosts),
+                      "--backup", place)
+        append(TOP / f"mounted/host-{first.name}/backup-main.yaml", "interval: 1s\n")
+        copies, starts, (check,) = commands_of_steps(printed)
+        for command in *copies, *starts, f"{check} {PATIENCE_S}":
+            run("sh", "-c", command)
+
+        def ask(words: str) -> Any:
+            command = f". {TOP}/mounted/operator/env; flotilla {words} --json"
+            return json.loads(wait_until(words, lambda: (
+                done := attempt("sh", "-c", command)).returncode == 0 and done.stdout))
+
+        def expect_a_write_on(disk: str) -> None:
+            version = int(ask("put mark 1")["version"])
+            wait_until(f"a write reaches {disk}",
+                       lambda: newest_in_backup(first.root / "srv" / disk / "prod") >= version)
+
+        def await_restart() -> None:
+            before = first.show(unit, "NRestarts")
+            wait_until("it is restarted", lambda: first.show(unit, "NRestarts") != before)
+
+        def expect_bare_mount_point() -> None:
+            self.assertEqual(first.sh(f"ls -A {VOLUME}"), "")
+
+        expect_a_write_on("disk1")
+        pid = first.show(unit, "MainPID")
+        first.sh(f"until umount {VOLUME}; do sleep 0.1; done")
+        wait_until("it misses its volume", lambda: place in first.journal(
+            "--priority=warning", f"_SYSTEMD_UNIT={unit}.service"))
+        wait_until("the status says that the backup is old",
+                   lambda: ask("admin status")["backup_age_ms"] > 5000)
+        self.assertIn(f"mount {VOLUME}", attempt("sh", "-c", starts[0]).stderr)
+        expect_bare_mount_point()
+        first.sh(f"cp -a /srv/disk1/. /srv/disk2/; ln -sfn disk2 /srv/export; mount {VOLUME}")
+        expect_a_write_on("disk2")
+        self.assertEqual(first.show(unit, "MainPID"), pid)
+
+        first.sh("mount -o remount,ro /srv/disk2")
+        await_restart()
+        await_restart()  # so a start has failed too
+        first.sh("mount -o remount,rw /srv/disk2")
+        expect_a_write_on("disk2")
+
+        first.sh("rm /srv/up")
+        first.shut_down("poweroff")
+        first.power_on()
+        first.wait_booted()
+        await_restart()
+        expect_bare_mount_point()
+        said = first.journal("--boot", f"--unit={unit}")
+        self.assertIn(f"{VOLUME} is not mounted", said)
+        self.assertNotIn("flotilla backup run", said)
+        first.sh(f"touch /srv/up; mount {VOLUME}")
+        expect_a_write_on("disk2")
 
     def test_the_packages_units_on_one_machine_and_a_reboot(self) -> None:
         """The steps of debian/README.md give the nodes other names than the backup's."""
