@@ -46,6 +46,7 @@ struct placement_config {
     bool is_born_closed;      /* until a restore or a follower has filled it */
     bool is_born_spread;      /* with the setting spread-leases on */
     bool is_born_safeguarded; /* likewise with safeguards */
+    bool has_backup_user;     /* the user `backup`, whose role `backups` may only back up */
 
     bool requires_tls; /* this member takes no plaintext */
 

@@ -47,7 +47,7 @@ struct placement_options {
     uint64_t timestamp_window_ms, silence_ms, node_heartbeat_ms, min_free_bytes;
     uint64_t token_lifetime_s, election_timeout_ms;
     struct key_form form;
-    bool trust_clock, standby, safeguards, spread_leases, insecure_console_data;
+    bool trust_clock, standby, safeguards, spread_leases, backup_user, insecure_console_data;
     char *backup, *restore, *placement, *ca_dir;
     char *console_hosts;
     uint64_t restore_margin_ms;
@@ -108,6 +108,10 @@ static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND(SETTING_SPREAD_LEASES, CONFIG_BOOL, spread_leases, "false",
                    "begin with the setting `spread-leases` on, unless programs of 0.2.0 need the "
                    "cluster; give this to every member (first start only)"),
+    OPTION_OF(struct placement_options, "backup-user", CONFIG_BOOL, backup_user, "false", "", 0, 0,
+              "begin with the user `backup`, who may only back up; give this to every member "
+              "(first start only)",
+              .flag_only = true),
     PLACEMENT_U64("timestamp-window-ms", timestamp_window_ms, "3000", "ms", 10, 3600000,
                   "how far ahead timestamps are reserved on disk"),
     PLACEMENT_U64("election-timeout-ms", election_timeout_ms, "150", "ms", 100, 60000,
@@ -328,6 +332,7 @@ static enum status open_driver(struct placement_process *process, struct buf *er
     config.is_born_closed = options->standby;
     config.is_born_spread = options->spread_leases;
     config.is_born_safeguarded = options->safeguards;
+    config.has_backup_user = options->backup_user;
     config.requires_tls = !security_accepts_plaintext();
     config.timestamp_window_ms = options->timestamp_window_ms;
     config.election_ticks = (uint32_t)(options->election_timeout_ms * 1000 / config.tick_us);

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Waits until the cluster is complete and healthy, and prints its status. If the cluster has a
-# backup, this adds the backup's user where that is missing, and waits for the first copy. A
-# standby is healthy once it has its primary's data, which may take longer than the default.
+# backup, this waits for the first copy. A standby is healthy once it has its primary's data, which
+# may take longer than the default. This script changes nothing.
 #
 #     sh check.sh [SECONDS]     how long to wait; two minutes by default
 set -eu
@@ -31,12 +31,11 @@ has_three_voters() {
     [ "$(echo "$members" | grep -c ': voter')" -ge 3 ]
 }
 
-# An earlier attempt may have added the role or the user. The grants fail if one is missing.
-add_backup_user() {
-    flotilla admin user list | grep -qE '^backup .*backups' && return
-    flotilla admin role add backups
-    flotilla admin user add backup
-    flotilla admin role grant backups backup '' && flotilla admin user grant backup backups
+has_backup_user() {
+    users=$(flotilla admin user list) || return
+    echo "$users" | grep -q '^backup ' && return
+    echo "check.sh: the backup has no user. Add it with: sh '$PWD/add-backup-user.sh'"
+    return 1
 }
 
 has_backup() {
@@ -53,9 +52,9 @@ command -v flotilla >/dev/null || {
     exit 1
 }
 wait_for "placement's members" flotilla-placement@main has_three_voters
-[ ! -e backup-host ] || wait_for "the backup's user" flotilla-placement@main add_backup_user
 [ ! -e standby-host ] || wait_for "the follower on $(cat standby-host)" flotilla-standby@main has_first_copy
 wait_for "the nodes" flotilla-node@main flotilla admin status --check --node "$FLOTILLA_ROUTER"
+[ ! -e backup-host ] || wait_for "the backup's user" flotilla-placement@main has_backup_user
 [ ! -e backup-host ] || wait_for "the backup on $(cat backup-host)" flotilla-backup@main has_backup
 wait_for "a healthy cluster" flotilla-node@main flotilla admin status --check
 echo "$said"

@@ -131,6 +131,10 @@ const char *setup_host_folder(struct setup *setup, const struct setup_host *host
     return setup_text(setup, "%s/host-%s", setup->directory, host->name);
 }
 
+bool setup_is_born_with_user(struct setup *setup) {
+    return pem_file_exists(setup->directory, "operator/" SETUP_BORN_WITH_USER);
+}
+
 static void add_server(struct setup *setup, const struct setup_host *host, struct server server) {
     const bool is_backup = server.principal.kind == PRINCIPAL_USER;
     const struct authority_profile profile = {server.principal, is_backup ? NULL : host->name,
@@ -180,6 +184,8 @@ static void write_host(struct setup *setup, size_t idx) {
                    "\"\nplacement: \"%s\"\n#labels: region=eu,zone=a\n",
                    any, host->bracketed, host->bracketed, any, members);
     add_server(setup, host, (struct server){"node", setup_file_flotilla_node, node, host->node});
+    if (idx < SETUP_MEMBERS && setup_is_born_with_user(setup))
+        add(setup, setup_host_folder(setup, host), "placement-main.env", "FLAGS=--backup-user\n");
     if (idx < SETUP_MEMBERS)
         add_server(setup, host,
                    (struct server){"placement", setup_file_flotilla_placement, placement,
@@ -316,10 +322,12 @@ static void write_operator(struct setup *setup, const char *folder) {
     const char *certs = setup_text(setup, "%s/" ACCESS_ROOT, folder), *list = "";
     for (size_t i = 0; i < setup->host_count; i++)
         list = setup_text(setup, "%s%s\n", list, setup->hosts[i].name);
+    if (setup->is_new && setup->backup) add(setup, folder, SETUP_BORN_WITH_USER, "backup");
     setup_replace(setup, setup->directory, SETUP_HOST_LIST, slice_from_text(list));
     add_key(setup, folder, ACCESS_ROOT, &root);
     add_browser_file(setup, certs);
     add(setup, folder, "check.sh", setup_file_check);
+    add(setup, folder, SETUP_ADD_USER, setup_file_add_backup_user);
     if (setup->backup) add(setup, folder, "backup-host", setup->hosts[0].name);
     if (setup->followed) add(setup, folder, "standby-host", setup->hosts[0].name);
     const char *variables =

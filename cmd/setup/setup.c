@@ -273,8 +273,12 @@ static void print_steps(struct setup *setup) {
     printf("\n2. Start the servers, in any order:\n");
     for (const struct setup_host *host = hosts; host < end; host++)
         if (host->named) printf("    ssh -t %s sudo sh host-%s/start.sh\n", host->name, host->name);
-    printf("\n3. Check the cluster%s:\n    sh %s/operator/check.sh\n",
-           setup->backup ? ", which also adds the backup's user" : "", directory);
+    const bool lacks_user = setup->backup && !setup_is_born_with_user(setup);
+    if (lacks_user)
+        printf("\n3. Let the backup read the cluster:\n    sh %s/operator/" SETUP_ADD_USER "\n",
+               directory);
+    printf("\n%d. Check the cluster:\n    sh %s/operator/check.sh\n", lacks_user ? 4 : 3,
+           directory);
     printf("\nCommands then reach the cluster after `. %s/operator/env`.\n"
            "The console is at https://%s:" SETUP_CONSOLE_PORT "/. To log in, import "
            "operator/root/browser.p12\n(password: " SETUP_BROWSER_PASSWORD

@@ -16,6 +16,8 @@
 #define SETUP_BACKUP_OPTIONS "backup-main.yaml"
 #define SETUP_S3_CREDENTIALS "s3-credentials"
 #define SETUP_KEY_PREFIX "backup-key-"
+#define SETUP_ADD_USER "add-backup-user.sh"
+#define SETUP_BORN_WITH_USER "backup-user" /* in operator/: placement adds the backup's user */
 #define SETUP_KEEP_DEFAULT "7d"
 
 struct setup_host {
@@ -60,6 +62,8 @@ void setup_refuse_primary_hosts(struct setup *setup); /* for a standby */
 /* For a standby: finds the CA and the backup in the folder of its primary. */
 void setup_read_primary(struct setup *setup, const char *folder);
 const char *setup_host_folder(struct setup *setup, const struct setup_host *host);
+/* Whether the folder had a backup from its first run, so before any server could start. */
+bool setup_is_born_with_user(struct setup *setup);
 /* Empty if the file is missing. */
 const char *setup_text_of(struct setup *setup, const char *folder, const char *name);
 void setup_replace(struct setup *setup, const char *folder, const char *name, struct slice bytes);
@@ -76,8 +80,8 @@ void setup_write_folders(struct setup *setup);
 void setup_done(struct setup *setup);
 
 /* The scripts, and the packages' units and accounts, which embed.sh puts into the binary. */
-extern const char setup_file_start[], setup_file_check[], setup_file_flotilla[],
-    setup_file_flotilla_placement[], setup_file_flotilla_node[], setup_file_flotilla_backup[],
-    setup_file_flotilla_standby[];
+extern const char setup_file_start[], setup_file_check[], setup_file_add_backup_user[],
+    setup_file_flotilla[], setup_file_flotilla_placement[], setup_file_flotilla_node[],
+    setup_file_flotilla_backup[], setup_file_flotilla_standby[];
 
 #endif

@@ -50,6 +50,7 @@ install_server() { # kind
     account=$(sed -n 's/^User=//p' "flotilla-$1@.service")
     install -d -o "$account" -g "$account" -m 700 "/etc/flotilla/certs/$1-main"
     for file in "certs/$1-main"/*; do install_new "$file" "$account" 600; done
+    [ ! -e "$1-main.env" ] || install_new "$1-main.env" root 600
     install_new "$1-main.yaml" root 644
     [ -z "$program" ] ||
         sed "s,^ExecStart=/usr/bin/flotilla,ExecStart=$program," "flotilla-$1@.service" \

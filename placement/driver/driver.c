@@ -277,6 +277,22 @@ static bool turn_on(struct placement_driver *driver, const char *setting) {
                                             SLICE_LITERAL("on")) == STATUS_OK;
 }
 
+/* A change that an earlier attempt has made already is rejected, and does no harm. */
+static bool add_backup_user(struct placement_driver *driver) {
+    const struct slice user = SLICE_LITERAL("backup"), role = SLICE_LITERAL("backups");
+    const struct access_change changes[] = {
+        {.kind = ACCESS_ROLE_ADD, .role = role},
+        {.kind = ACCESS_ROLE_GRANT, .role = role, .permissions = ACCESS_BACKUP},
+        {.kind = ACCESS_USER_ADD, .user = user},
+        {.kind = ACCESS_USER_GRANT, .user = user, .role = role},
+    };
+    for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
+        const struct placement_command command = {.kind = PLACEMENT_ACCESS, .access = changes[i]};
+        if (placement_driver_propose(driver, &command, NULL) != STATUS_OK) return false;
+    }
+    return true;
+}
+
 /* What precedes BIRTH in the log holds from the cluster's first moment. Nodes act on a setting
  * once the cluster version allows it. False: a proposal was dropped. */
 static bool prepare_birth(struct placement_driver *driver) {
@@ -285,6 +301,11 @@ static bool prepare_birth(struct placement_driver *driver) {
     const bool has_settings =
         is_final || placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION_ADMIN);
     if (!has_settings) return true;
+    /* A standby gets its primary's users. */
+    const bool adds_user =
+        driver->config.has_backup_user && !driver->config.is_born_closed &&
+        (is_final || placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION_ACCESS));
+    if (adds_user && !add_backup_user(driver)) return false;
     if (driver->config.is_born_safeguarded && !turn_on(driver, SETTING_SAFEGUARDS)) return false;
     return !driver->config.is_born_spread || turn_on(driver, SETTING_SPREAD_LEASES);
 }

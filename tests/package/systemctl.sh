@@ -18,7 +18,8 @@ start() { # unit
         $(values "$1" LogsDirectory | sed 's,^,/var/log/,') "$state/$1"; do
         install -d -m 700 -o "$user" -g "$user" "$directory"
     done
-    read -rd '' -a words < <(values "$1" Environment && values "$1" ExecStart && printf '\0')
+    read -rd '' -a words < <(values "$1" Environment && values "$1" ExecStart |
+        sed 's/ [$]FLAGS$//' && printf '\0')
     setpriv --reuid="$user" --regid="$user" --init-groups \
         env -i "FLOTILLA_READY_FILE=$state/$1/ready" "${words[@]}" &>>"/var/log/$1.log" &
     echo $! >"$state/$1/pid"

@@ -118,13 +118,17 @@ class Host:
             return " ".join(re.findall(rf"(?m)^{key}=(.*)", text)).split()
 
         (user,) = values("User")
+        files = (self.root / name.lstrip("-/") for name in values("EnvironmentFile"))
+        lines = [line for file in files if file.exists() for line in file.read_text().splitlines()]
+        variables = dict(line.split("=", 1) for line in values("Environment") + lines)
+        command = re.sub(r"\$(\w+)", lambda name: variables[name[1]], " ".join(values("ExecStart")))
         for parent, key in ("/var/lib", "StateDirectory"), ("/var/log", "LogsDirectory"):
             for folder in values(key):
                 self.run("install", "-d", "-m", "700", "-o", user, f"{parent}/{folder}")
         with open(self.root / f"{template}.log", "ab") as log:
             CHILDREN.append(subprocess.Popen(
                 [self.root / "enter", "setpriv", "--reuid", user, "--regid", user, "--init-groups",
-                 "env", *values("Environment"), "sh", "-c", RESTARTING, "-", *values("ExecStart"),
+                 "env", *values("Environment"), "sh", "-c", RESTARTING, "-", *command.split(),
                  *map(str, CLOCKS.get(template, ()))],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0))
         self.units[template] = CHILDREN[-1]
@@ -149,6 +153,8 @@ class Steps(unittest.TestCase):
         for host, command in reversed(list(zip(hosts, starts, strict=True))):
             run("sh", "-c", command)
             host.start_enabled_units()
+        environment = re.search(r"`(\. .*?)`", printed)[1]
+        attempt(f"{environment}; flotilla admin status | grep '^Backup: .*restorable'")
         self.assertRegex(attempt(check), r"(?m)^healthy$")
         return printed
 
@@ -174,6 +180,8 @@ class Steps(unittest.TestCase):
         self.assertIn("app.js", attempt(f"{curl} {login}"))
         attempt(f"{curl}api/v1/nodes {login} | grep -c {fourth.name}")
 
+        self.check_adding_the_backup_s_user_later(environment)
+
         def audited():
             lines = (line for log in TOP.glob("hosts/*/var/log/flotilla/placement-main/audit.log")
                      for line in log.read_text().split("\n")[:-1])
@@ -191,6 +199,21 @@ class Steps(unittest.TestCase):
 
         self.check_losing_the_first_member(three, environment)
         self.check_starting_again(fourth)
+
+    def check_adding_the_backup_s_user_later(self, environment):
+        """check.sh does not add it, and the script gives it the rights of the first start."""
+        operator = f"sh '{TOP}/my cluster/operator'"
+        rights = f"{environment}; flotilla admin user list; flotilla admin role list"
+        born_with = attempt(rights)
+        self.assertRegex(born_with, r"(?m)^backup .*backups")
+        for kind, name in ("user", "backup"), ("role", "backups"):
+            attempt(f"{environment}; flotilla admin {kind} remove {name} || :; "
+                    f"! flotilla admin {kind} list | grep ^{name}")
+        attempt(f"{operator}/check.sh 0 2>&1 | grep add-backup-user.sh")
+        self.assertNotRegex(attempt(rights), r"(?m)^backup")
+        for _ in range(2):
+            run("sh", "-c", f"{operator}/add-backup-user.sh {PATIENCE_S}")
+            self.assertEqual(attempt(rights), born_with)
 
     def check_losing_the_first_member(self, hosts, environment):
         """It starts from its folder again while the other members are down, and then joins them."""

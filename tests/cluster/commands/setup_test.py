@@ -81,6 +81,17 @@ class Setup(unittest.TestCase):
         shutil.rmtree(self.folder / "operator/ca")
         self.refused("put it back", "db5.example")
 
+    def test_only_a_later_backup_needs_a_step_for_its_user(self):
+        for _ in range(2):
+            self.assertNotIn("add-backup-user.sh", self.set_up(*HOSTS, "--backup", "/mnt/a"))
+        self.assertEqual([path.read_text() for path in self.folder.glob("host-*/*.env")],
+                         ["FLAGS=--backup-user\n"] * 3)
+        self.folder = self.top / "later"
+        self.assertNotIn("add-backup-user.sh", self.set_up(*HOSTS))
+        for _ in range(2):
+            self.assertIn("add-backup-user.sh", self.set_up("--backup", "/mnt/a"))
+        self.assertEqual(list(self.folder.glob("host-*/*.env")), [])
+
     def test_the_operator_s_files_work_and_stay_private(self):
         self.set_up(*HOSTS)
         script = '. "$0"; openssl pkcs12 -in "$FLOTILLA_CERTS_DIR/browser.p12" -passin "$1" -noenc'
