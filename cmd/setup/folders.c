@@ -94,6 +94,12 @@ static void make_folder(struct setup *setup, const char *path) {
     if (!setup->status) check_call(setup, mkdir(path, 0700) == 0 || errno == EEXIST, path);
 }
 
+static void add_shipped(struct setup *setup, const char *folder, const char *name,
+                        const char *text) {
+    make_folder(setup, folder);
+    if (!pem_file_exists(folder, name)) setup_ship(setup, folder, name, text);
+}
+
 /* Adds a certificate directory, or the CA's if `profile` is NULL. */
 static void add_key(struct setup *setup, const char *folder, const char *name,
                     const struct authority_profile *profile) {
@@ -142,7 +148,7 @@ static void add_server(struct setup *setup, const struct setup_host *host, struc
     const char *folder = setup_host_folder(setup, host),
                *certs = setup_text(setup, "%s/certs", folder);
     const char *instance = setup_text(setup, "%s-main", server.kind);
-    add(setup, folder, setup_text(setup, "flotilla-%s@.service", server.kind), server.unit);
+    add_shipped(setup, folder, setup_text(setup, "flotilla-%s@.service", server.kind), server.unit);
     add_key(setup, certs, instance, &profile);
     const char *own_certs = setup_text(setup, "%s/%s", certs, instance);
     if (is_backup && setup->s3_credentials.len && !pem_file_exists(own_certs, SETUP_S3_CREDENTIALS))
@@ -202,8 +208,9 @@ static void write_host(struct setup *setup, size_t idx) {
                    (struct server){"standby", setup_file_flotilla_standby,
                                    job_options(setup, "standby", setup->followed),
                                    (struct principal){PRINCIPAL_USER, ACCESS_ROOT}});
-    add(setup, setup_host_folder(setup, host), "flotilla.sysusers", setup_file_flotilla);
-    add(setup, setup_host_folder(setup, host), "start.sh", setup_file_start);
+    add_shipped(setup, setup_host_folder(setup, host), "flotilla.sysusers", setup_file_flotilla);
+    add_shipped(setup, setup_host_folder(setup, host), "renew.sh", setup_file_renew);
+    add_shipped(setup, setup_host_folder(setup, host), "start.sh", setup_file_start);
 }
 
 /* ---- a folder that changes sides ---- */
@@ -246,15 +253,15 @@ static void retire_job(struct setup *setup, const char *kind) {
 /* The folder may be a former primary's, with the scripts of a release that knew no standby. */
 static void make_standby(struct setup *setup) {
     retire_job(setup, "backup");
-    setup_replace(setup, setup_text(setup, "%s/operator", setup->directory), "check.sh",
-                  slice_from_text(setup_file_check));
+    setup_ship(setup, setup_text(setup, "%s/operator", setup->directory), "check.sh",
+               setup_file_check);
     for (size_t i = 0; i < setup->host_count; i++) {
         const char *folder = setup_host_folder(setup, &setup->hosts[i]);
         const char *options = setup_text_of(setup, folder, "placement-main.yaml");
         if (options[0] && !strstr(options, "\nstandby: true"))
             setup_replace(setup, folder, "placement-main.yaml",
                           slice_from_text(setup_text(setup, "%s\nstandby: true\n", options)));
-        setup_replace(setup, folder, "start.sh", slice_from_text(setup_file_start));
+        setup_ship(setup, folder, "start.sh", setup_file_start);
     }
 }
 
@@ -326,8 +333,8 @@ static void write_operator(struct setup *setup, const char *folder) {
     setup_replace(setup, setup->directory, SETUP_HOST_LIST, slice_from_text(list));
     add_key(setup, folder, ACCESS_ROOT, &root);
     add_browser_file(setup, certs);
-    add(setup, folder, "check.sh", setup_file_check);
-    add(setup, folder, SETUP_ADD_USER, setup_file_add_backup_user);
+    add_shipped(setup, folder, SETUP_ADD_USER, setup_file_add_backup_user);
+    add_shipped(setup, folder, "check.sh", setup_file_check);
     if (setup->backup) add(setup, folder, "backup-host", setup->hosts[0].name);
     if (setup->followed) add(setup, folder, "standby-host", setup->hosts[0].name);
     const char *variables =

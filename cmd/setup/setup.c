@@ -22,6 +22,7 @@ struct setup_options {
     struct config_list operands;
     char *backup, *s3_endpoint, *s3_region, *s3_credentials_file, *standby_of;
     char *backup_keep, *backup_key_file;
+    bool diff, update;
 };
 
 static void refuse(struct setup *setup, const char *sentence) {
@@ -255,6 +256,14 @@ static void warn_of_founder(struct setup *setup) {
         setup->hosts[0].name);
 }
 
+static void print_copy_step(struct setup *setup) {
+    printf("\n1. Copy the folders to the hosts, which need Flotilla's package or archive:\n");
+    for (size_t i = 0; i < setup->host_count; i++)
+        if (setup->hosts[i].named)
+            printf("    scp -rp %s/host-%s %s:\n", setup_quote(setup, setup->directory),
+                   setup->hosts[i].name, setup_quote(setup, setup->hosts[i].bracketed));
+}
+
 static void print_steps(struct setup *setup) {
     const char *directory = setup_quote(setup, setup->directory);
     const struct setup_host *hosts = setup->hosts, *end = hosts + setup->host_count;
@@ -264,12 +273,9 @@ static void print_steps(struct setup *setup) {
     if (setup->is_new) printf("Renew the certificates within two years.\n");
     setup_print_backup_terms(setup);
     warn_of_founder(setup);
+    setup_note_differences(setup);
     if (setup->followed) print_standby_notes(setup);
-    printf("\n1. Copy the folders to the hosts, which need Flotilla's package or archive:\n");
-    for (const struct setup_host *host = hosts; host < end; host++)
-        if (host->named)
-            printf("    scp -rp %s/host-%s %s:\n", directory, host->name,
-                   setup_quote(setup, host->bracketed));
+    print_copy_step(setup);
     printf("\n2. Start the servers, in any order:\n");
     for (const struct setup_host *host = hosts; host < end; host++)
         if (host->named) printf("    ssh -t %s sudo sh host-%s/start.sh\n", host->name, host->name);
@@ -299,6 +305,40 @@ static void set_up(struct setup *setup, const struct config_list *operands) {
     if (directory) (void)closedir(directory); /* only read from */
 }
 
+static void print_update_steps(struct setup *setup) {
+    printf("The folder's units and scripts are up to date. Options and keys were left alone.\n");
+    warn_of_founder(setup);
+    for (size_t i = 0; i < setup->host_count; i++)
+        setup->hosts[i].named = true;
+    print_copy_step(setup);
+    printf("\n2. Update the installed units. Each server takes its own at its next restart:\n");
+    for (size_t i = 0; i < setup->host_count; i++)
+        printf("    ssh -t %s sudo sh host-%s/start.sh --update\n", setup->hosts[i].name,
+               setup->hosts[i].name);
+}
+
+static void update_folder(struct setup *setup, const struct setup_options *options) {
+    const char *path = options->operands.items[0].text;
+    const char *no_cluster = setup_text(
+        setup, "'%s' holds no cluster: name a folder that `flotilla setup` has written", path);
+    if (options->diff && options->update) refuse(setup, "give either --diff or --update");
+    if (options->operands.count > 1 || setup->backup || setup->keep || setup->followed)
+        refuse(setup, "--diff and --update take only the folder: change hosts, the backup or the "
+                      "standby in a run of its own");
+    if (!pem_file_exists(path, SETUP_HOST_LIST)) refuse(setup, no_cluster);
+    if (setup->status) return;
+    DIR *directory = open_directory(setup, &options->operands);
+    if (!setup->status) read_hosts(setup, directory);
+    if (setup->host_count < SETUP_MEMBERS) refuse(setup, no_cluster);
+    if (!setup->status && options->diff) setup_show_differences(setup);
+    if (!setup->status && options->update) setup_update(setup);
+    if (!setup->status && options->update) print_update_steps(setup);
+    if (directory) (void)closedir(directory); /* only read from */
+}
+
+#define SWITCH(name, field, help)                                                      \
+    OPTION_OF(struct setup_options, name, CONFIG_BOOL, field, "false", "", 0, 0, help, \
+              .flag_only = true)
 #define OPTION(name, kind, field, help) \
     OPTION_OF(struct setup_options, name, kind, field, "", "", 0, 0, help)
 
@@ -318,6 +358,10 @@ static const struct config_option option_list[] = {
            "write a standby of the cluster in this folder: it shares that one's CA, starts closed "
            "to writes, "
            "and follows its backup"),
+    SWITCH("diff", diff, "show what --update would change, and change nothing"),
+    SWITCH("update", update,
+           "bring the folder's units and scripts up to this release, and keep your edits, options "
+           "and keys"),
 };
 
 static const struct config_table table = {
@@ -328,6 +372,7 @@ static const struct config_table table = {
                 "Run it again to add a host or a backup; it never replaces a key.",
     .examples = "  flotilla setup prod db1.example db2.example db3.example --backup /mnt/backups\n"
                 "  flotilla setup prod db4.example\n"
+                "  flotilla setup prod --update\n"
                 "  flotilla setup west dr1.example dr2.example dr3.example --standby-of prod\n",
     TABLE_OPTIONS(option_list),
     .operands = "DIR [HOST ...]",
@@ -346,7 +391,9 @@ static int run(const struct command_args *args) {
     describe_terms(&setup, &options, args);
     if (!setup.status && (options.standby_of[0] || common_is_given_empty(args, "--standby-of")))
         describe_standby(&setup, &options);
-    if (!setup.status) set_up(&setup, &options.operands);
+    const bool updates = options.diff || options.update;
+    if (!setup.status && updates) update_folder(&setup, &options);
+    if (!setup.status && !updates) set_up(&setup, &options.operands);
     if (setup.status) common_complain(table.command, &setup.error);
     int exit_code = common_exit_code(setup.status);
     setup_done(&setup);

@@ -1,6 +1,6 @@
 /* `flotilla setup`: setup.c checks what was asked for and prints the steps, primary.c reads the
- * folder of a standby's primary, and folders.c writes the files. README.md has the rules. Threads:
- * the main thread. */
+ * folder of a standby's primary, folders.c writes the files, and update.c renews them. README.md
+ * has the rules. Threads: the main thread. */
 #ifndef FLOTILLA_CMD_SETUP_SETUP_H
 #define FLOTILLA_CMD_SETUP_SETUP_H
 
@@ -75,13 +75,20 @@ void setup_record_keep(struct setup *setup);
 const char *setup_keep_line(struct setup *setup); /* for the options of a new backup */
 void setup_print_backup_terms(struct setup *setup);
 
+/* update.c: the units and scripts. */
+/* Writes one, and records its text, so that an update can tell the operator's edits. */
+void setup_ship(struct setup *setup, const char *folder, const char *name, const char *text);
+void setup_note_differences(struct setup *setup); /* prints nothing if there are none */
+void setup_show_differences(struct setup *setup);
+void setup_update(struct setup *setup); /* EXISTS: the operator must merge some edits */
+
 /* Writes whatever the open directory lacks. */
 void setup_write_folders(struct setup *setup);
 void setup_done(struct setup *setup);
 
 /* The scripts, and the packages' units and accounts, which embed.sh puts into the binary. */
-extern const char setup_file_start[], setup_file_check[], setup_file_add_backup_user[],
-    setup_file_flotilla[], setup_file_flotilla_placement[], setup_file_flotilla_node[],
-    setup_file_flotilla_backup[], setup_file_flotilla_standby[];
+extern const char setup_file_start[], setup_file_renew[], setup_file_check[],
+    setup_file_add_backup_user[], setup_file_flotilla[], setup_file_flotilla_placement[],
+    setup_file_flotilla_node[], setup_file_flotilla_backup[], setup_file_flotilla_standby[];
 
 #endif

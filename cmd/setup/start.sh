@@ -1,11 +1,14 @@
 #!/bin/sh
 # Installs this folder's certificates, options and units on this host, and starts its servers. Run
 # it as root. It keeps the certificates and options that are installed, so it can be run again.
+#
+#     sh start.sh --update     only renews the units of the installed servers, and starts nothing
 set -eu
 cd "$(dirname "$0")"
 umask 022
 PATH=$PATH:/usr/local/bin
 units=/etc/systemd/system
+unmerged=
 
 fail() {
     echo "start.sh: $*" >&2
@@ -46,15 +49,33 @@ install_new() { # file, owner, mode
     mv "$target.partial" "$target"
 }
 
+# Edits on this host are kept. An empty text removes the file.
+renew() { # file in $units, text, the text that a release up to 0.6.0 would have installed
+    sh renew.sh update "$units/$1" "/etc/flotilla/.originals/$1" "$2" "$3" || {
+        [ $? -eq 3 ] || fail "cannot update $units/$1"
+        unmerged=yes
+    }
+}
+
+with_program() { # unit's file
+    sed "s,^ExecStart=/usr/bin/flotilla,ExecStart=$program," "$1"
+}
+
+install_unit() { # kind
+    unit=flotilla-$1@.service former=
+    [ -n "$program" ] || return 0
+    text=$(with_program "$unit")
+    [ ! -e ".originals/$unit.old" ] || former=$(with_program ".originals/$unit.old")
+    renew "$unit" "$text" "$former"
+}
+
 install_server() { # kind
     account=$(sed -n 's/^User=//p' "flotilla-$1@.service")
     install -d -o "$account" -g "$account" -m 700 "/etc/flotilla/certs/$1-main"
     for file in "certs/$1-main"/*; do install_new "$file" "$account" 600; done
     [ ! -e "$1-main.env" ] || install_new "$1-main.env" root 600
     install_new "$1-main.yaml" root 644
-    [ -z "$program" ] ||
-        sed "s,^ExecStart=/usr/bin/flotilla,ExecStart=$program," "flotilla-$1@.service" \
-            >"$units/flotilla-$1@.service"
+    install_unit "$1"
 }
 
 # Without its volume, the directory would be made in the bare mount point, and the unit tied to that.
@@ -90,9 +111,24 @@ END
     esac
 }
 
-let_unit_write() { # kind, directory
-    mkdir -p "$units/flotilla-$1@main.service.d"
-    describe_directory "$2" >"$units/flotilla-$1@main.service.d/directory.conf"
+# A target in S3 needs no drop-in. For one that this cannot read, the drop-in stays as it is.
+let_unit_write() { # kind
+    drop_in=flotilla-$1@main.service.d/directory.conf text=
+    directory=$(sed -n 's,^to: /,/,p; s,^from: /,/,p' "/etc/flotilla/$1-main.yaml")
+    if [ -n "$directory" ]; then
+        require_volume "$1" "$directory"
+        [ -d "$directory" ] || fail "$directory is missing: mount or create it, and run this again"
+        text=$(describe_directory "$directory")
+    elif ! grep -qE '^(to|from): s3://' "/etc/flotilla/$1-main.yaml"; then
+        return 0
+    fi
+    renew "$drop_in" "$text" "$(released_drop_in "$units/$drop_in")"
+}
+
+# What releases up to 0.6.0 wrote.
+released_drop_in() { # the installed one, which names the directory
+    [ ! -e "$1" ] ||
+        sed -n '/^RequiresMountsFor=/{s,.*=\(.*\),[Unit]\n&\n[Service]\nReadWritePaths=\1,p;q}' "$1"
 }
 
 open_backup_directory() {
@@ -106,7 +142,6 @@ open_backup_directory() {
         chown flotilla-backup: "$directory" ||
             fail "give $directory to the account flotilla-backup, and run this again"
     fi
-    let_unit_write backup "$directory"
 }
 
 # The directory is the primary's, and only its owner can read the backup.
@@ -119,7 +154,6 @@ open_followed_directory() {
     fi
     [ "$(stat -L -c %U "$directory")" = flotilla-backup ] ||
         fail "give the account flotilla-backup the user id $(stat -L -c %u "$directory"), which owns $directory, and run this again"
-    let_unit_write standby "$directory"
 }
 
 put_aside() { # kind
@@ -142,9 +176,31 @@ become_standby() {
         put_aside standby
 }
 
+update_units() {
+    [ -e /etc/flotilla/node-main.yaml ] || fail "no server is installed here: leave out --update"
+    systemd-sysusers - <flotilla.sysusers
+    for kind in placement node backup standby; do
+        [ -e "/etc/flotilla/$kind-main.yaml" ] || continue
+        if [ ! -e "flotilla-$kind@.service" ]; then
+            echo "Keeping the unit flotilla-$kind@main, which this folder lacks."
+            continue
+        fi
+        install_unit "$kind"
+        case $kind in backup | standby) let_unit_write "$kind" ;; esac
+    done
+    systemctl daemon-reload
+    [ -z "$unmerged" ] || fail "some edits could not be merged: settle the files named above, and run this again"
+    echo "The units are up to date, and nothing was restarted. You can delete this host's copy of the folder."
+}
+
+case $* in '' | --update) ;; *) fail "the only option is --update" ;; esac
 [ "$(id -u)" -eq 0 ] || fail "run this as root, for example with sudo"
 command -v systemctl >/dev/null || fail "this host has no systemd; docs/deploy.md tells how to start by hand"
 find_program
+if [ "$*" = --update ]; then
+    update_units
+    exit
+fi
 refuse_other_cluster
 systemd-sysusers - <flotilla.sysusers
 mkdir -p /etc/flotilla/certs "$units"
@@ -155,6 +211,7 @@ for kind in placement node backup standby; do
     install_server "$kind"
     [ "$kind" != backup ] || open_backup_directory
     [ "$kind" != standby ] || open_followed_directory
+    case $kind in backup | standby) let_unit_write "$kind" ;; esac
     set -- "$@" "flotilla-$kind@main"
 done
 systemctl daemon-reload

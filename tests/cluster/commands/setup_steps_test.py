@@ -198,7 +198,35 @@ class Steps(unittest.TestCase):
             "sh", "-c", "cat /etc/systemd/system/flotilla-backup@main.service.d/*.conf"))
 
         self.check_losing_the_first_member(three, environment)
+        self.check_updating(three[0])
         self.check_starting_again(fourth)
+
+    def check_updating(self, host):
+        """Units that 0.6.0 has installed are renewed, and edits on the host are kept."""
+        unit = host.root / "etc/systemd/system/flotilla-placement@.service"
+        drop_in = unit.with_name("flotilla-backup@main.service.d") / "directory.conf"
+        options = host.root / "etc/flotilla/backup-main.yaml"
+        folder = TOP / f"my cluster/host-{host.name}"
+        released = pathlib.Path(__file__).with_name("placement_unit_of_0.6.0.txt").read_text()
+        current, edit = unit.read_text(), "# edited\n"
+        for originals in folder / ".originals", host.root / "etc/flotilla/.originals":
+            shutil.rmtree(originals)
+        write(folder / unit.name, released)
+        write(unit, edit + released.replace("=/usr/bin/flotilla", "=/usr/local/bin/flotilla"))
+        write(drop_in, f"[Unit]\nRequiresMountsFor={BACKUP}\n[Service]\nReadWritePaths={BACKUP}\n")
+        write(options, options.read_text().replace(BACKUP, "/var/moved"))
+        (host.root / "var/moved").mkdir()
+        (host.root / "var/enabled").unlink()
+        printed = run("flotilla", "setup", folder.parent, "--update")
+        for command in re.findall(r"(?m)^    ((?:scp|ssh) .*)", printed) * 2:
+            run("sh", "-c", command)
+        self.assertEqual(unit.read_text(), edit + current)
+        self.assertEqual(drop_in.read_text(), "[Service]\nReadWritePaths=/var/moved\n")
+        self.assertIn("/var/moved", options.read_text())
+        self.assertFalse((host.root / "var/enabled").exists())
+        write(options, "to: s3://a/b\n")
+        run("ssh", host.name, "sh", f"host-{host.name}/start.sh", "--update")
+        self.assertFalse(drop_in.exists())
 
     def check_adding_the_backup_s_user_later(self, environment):
         """check.sh does not add it, and the script gives it the rights of the first start."""

@@ -21,6 +21,24 @@ Test(placement_birth, the_flag_turns_spreading_on_once) {
     cr_assert_not(nodes_hear_of_spreading());
 }
 
+static bool backup_may(enum access_permission permission) {
+    return driver->state.policy && access_allows_span(driver->state.policy, TEXT("backup"),
+                                                      permission, SLICE_EMPTY, SLICE_EMPTY);
+}
+
+Test(placement_birth, the_backup_user_may_only_back_up_and_is_added_once) {
+    driver->config.has_backup_user = true;
+    announce_founders(PLACEMENT_COMMAND_VERSION);
+    group_give_birth(&group, 3);
+    cr_assert(backup_may(ACCESS_BACKUP));
+    cr_assert_not(backup_may(ACCESS_READ) || backup_may(ACCESS_WRITE) || backup_may(ACCESS_ADMIN) ||
+                  backup_may(ACCESS_MONITOR));
+    commit_command((struct placement_command){
+        .kind = PLACEMENT_ACCESS, .access = {.kind = ACCESS_USER_REMOVE, .user = TEXT("backup")}});
+    group_run(&group, 100000);
+    cr_assert_not(backup_may(ACCESS_BACKUP));
+}
+
 Test(placement_birth, the_flag_leaves_an_existing_cluster_alone) {
     announce_founders(PLACEMENT_COMMAND_VERSION);
     group_give_birth(&group, 3);
