@@ -17,10 +17,10 @@ class Version(unittest.TestCase):
     def setUp(self):
         self.tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.tree / "meson.build").write_text("project('flotilla', 'c',\n  version: '1.2.0',\n")
-        (self.tree / ".version").write_text("$Format:%(describe:tags=true,match=v[0-9]*,abbrev=12)$\n")
+        (self.tree / ".version").write_text("$Format:%H %s$\n")
         for name in (".gitattributes", *([".version"] if (ROOT / ".git").exists() else [])):
             shutil.copy(ROOT / name, self.tree)  # in an archive, .version is filled in already
-        self.shell("git init -q && git add . && git commit -qm first")
+        self.shell("git init -q && git add . && git commit -qm 'Release 1.2.0'")
 
     def shell(self, command):
         return subprocess.run(command, shell=True, cwd=self.tree, env=ENVIRONMENT, check=True,
@@ -34,21 +34,32 @@ class Version(unittest.TestCase):
         return self.after("rm -rf out && git archive --prefix=out/ HEAD | tar -x && "
                           "git commit -qm next --allow-empty", "out")
 
-    def test_follows_the_tag_and_sorts_as_history(self):
-        versions = [self.after("git tag other"), self.after("git tag v1.2.0"),
-                    self.after("git commit -qm second --allow-empty"), self.after("echo >>meson.build")]
-        self.assertRegex(" ".join(versions), r"^1\.2\.0~1\.g\w{12} 1\.2\.0 (1\.2\.0\+1\.g\w{12}) \1\.dirty$")
+    def test_follows_the_number_in_the_tree_and_sorts_as_history(self):
+        versions = [self.after("true"),
+                    self.after("echo >>meson.build && git commit -qam second && git tag v7.0.0"),
+                    self.after("echo >>meson.build"),
+                    self.after("sed -i s/1.2.0/1.3.0/ meson.build && git commit -qam third")]
+        self.assertRegex(" ".join(versions), r"^1\.2\.0 (1\.2\.0\+1\.g\w{12}) \1\.dirty 1\.3\.0$")
         if not shutil.which("dpkg"):
             self.skipTest("dpkg is not installed")
         for older, newer in zip(versions, versions[1:]):
             self.shell(f"dpkg --compare-versions {older} lt {newer}")
 
-    def test_an_archive_has_that_of_its_commit(self):
-        self.assertEqual(self.of_archive(), "1.2.0")  # no tag: as planned
-        self.shell("git tag v1.3.0")
-        self.assertEqual(self.of_archive(), "1.3.0")
-        behind_the_tag = self.after("true")
-        self.assertEqual(self.of_archive(), behind_the_tag)
+    def test_an_archive_tells_the_release_from_a_later_commit(self):
+        self.assertEqual(self.of_archive(), "1.2.0")
+        later = self.shell("git rev-parse --short=12 HEAD")
+        self.assertEqual(self.of_archive(), f"1.2.0+0.g{later}")
+
+    def test_so_does_a_shallow_clone(self):
+        clone = 'rm -rf out && git clone -q --depth 1 "file://$PWD" out'
+        self.assertEqual(self.after(clone, "out"), "1.2.0")
+        self.assertRegex(self.after(f"git commit -qm next --allow-empty && {clone}", "out"),
+                         r"^1\.2\.0\+0\.g\w{12}$")
+
+    def test_a_copy_is_no_release_unless_it_is_stamped_for_a_package(self):
+        self.assertEqual(self.after("mkdir out && cp meson.build .version out", "out"), "1.2.0+unknown")
+        for version in "1.2.0", "1.2.0+5.g0123456789ab.dirty":
+            self.assertEqual(self.after(f"echo v{version} >out/.version", "out"), version)
 
 
 if __name__ == "__main__":
