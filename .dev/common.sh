@@ -8,6 +8,7 @@ packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config li
     protobuf-c-compiler protobuf-compiler libcriterion-dev libjemalloc-dev libyaml-dev libxxhash-dev
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev
     libzstd-dev libcurl4-openssl-dev libexpat1-dev librdkafka-dev lld ccache"
+packages_rocksdb="cmake liblz4-dev patch curl ca-certificates" # to compile the pinned release
 packages_clang="clang libclang-rt-dev"
 packages_go="golang-go golang-google-grpc-dev protoc-gen-go-1-3"
 packages_test="git $packages_go $packages_clang python3 python3-grpcio python3-protobuf
@@ -112,28 +113,66 @@ obstacle_to_installing() {
     fi
 }
 
-# Installs what is missing; costs little more than one dpkg-query when nothing is. Where it cannot,
-# it goes on if all is here by other means, and otherwise ends with a list.
-need() { # a list of package names
-    local missing why list
-    # shellcheck disable=SC2046,SC2086,SC2048 # the lists are words
-    mapfile -t missing < <(missing_packages $(with_versions $*) | awk '!seen[$0]++')
-    [[ ${#missing[@]} -gt 0 ]] || return 0
-    why=$(obstacle_to_installing)
-    if [[ -z $why ]]; then
-        say "Installing ${#missing[@]} packages and what they need: ${missing[*]}"
-        if ! package_manager update -q; then
-            why="apt-get update failed (may you use sudo, and is the network there?)"
-        elif ! package_manager install -y -q --no-install-recommends "${missing[@]}"; then
-            why="apt-get install failed (see above)"
-        else
-            return 0
+# Prints why not all of them could be installed, or nothing.
+install_packages() { # names...
+    local name known=() unknown=()
+    say "Installing $# packages and what they need: $*"
+    if ! package_manager update -q; then
+        echo "apt-get update failed (may you use sudo, and is the network there?)"
+        return
+    fi
+    if package_manager install -y -q --no-install-recommends "$@"; then return; fi
+    # Other distributions lack some of Debian's names, and one such name makes apt install nothing.
+    for name in "$@"; do
+        if [[ -n $(apt-cache show "$name" 2>/dev/null) ]]; then known+=("$name"); else unknown+=("$name"); fi
+    done
+    if ((${#known[@]} > 0 && ${#unknown[@]} > 0)); then
+        say "Installing those that apt knows: all but ${unknown[*]}"
+        if package_manager install -y -q --no-install-recommends "${known[@]}"; then
+            echo "apt does not know ${unknown[*]} (Ubuntu needs its component universe)"
+            return
         fi
     fi
-    list=$(lacking "${missing[@]}")
-    [[ -n $list ]] || return 0
+    echo "apt-get install failed (see above)"
+}
+
+# The packages to look for by their signs, when apt has done what it can. An installed one may be
+# too old, and a RocksDB that cannot be patched gives way to the tools that compile one.
+packages_in_doubt() { # the wanted packages as one text, the missing ones...
+    local name
+    for name in "${@:2}"; do
+        [[ $name == librocksdb-dev ]] || echo "$name"
+    done
+    for name in $1; do
+        case $name in
+        meson | libgrpc-dev | libssl-dev) echo "$name" ;;
+        librocksdb-dev)
+            [[ $# -eq 1 || -n $(rocksdb_patch) ]] || has_own_rocksdb || tr ' ' '\n' <<<"$packages_rocksdb"
+            ;;
+        esac
+    done
+}
+
+# Installs what is missing. Where it cannot, it goes on if all is here by other means, and otherwise
+# ends with a list. A command names all its packages in its first call, so that there is one list.
+need() { # a list of package names
+    local missing why="" list
+    # shellcheck disable=SC2046,SC2086,SC2048 # the lists are words
+    mapfile -t missing < <(missing_packages $(with_versions $*) | awk '!seen[$0]++')
+    if [[ ${#missing[@]} -gt 0 ]]; then
+        why=$(obstacle_to_installing)
+        [[ -n $why ]] || why=$(install_packages "${missing[@]}") || exit
+        [[ -n $why ]] || missing=()
+    fi
+    # shellcheck disable=SC2046 # the list is words
+    list=$(lacking $(packages_in_doubt "$*" "${missing[@]}" | awk '!seen[$0]++'))
+    if [[ -z $list ]]; then
+        [[ ! " $* " =~ [[:space:]]meson[[:space:]] ]] || use_recent_meson
+        return
+    fi
     [[ $list != *"program pkg-config"* ]] || list+=$'\n'"Without pkg-config, libraries that are here are listed too."
-    die "nothing can be installed: $why. Install these, and try again:"$'\n'"$list"
+    [[ $list != *micromamba* ]] || list+=$'\n'"micromamba is a single program, from $micromamba_url."$'\n'"With it on the PATH, ./dev takes gRPC and meson from conda-forge where yours will not do."
+    die "not all can be installed: ${why:-the versions of this system will not do}. Install these, and try again:"$'\n'"$list"
 }
 
 # Puts one program of a package on the PATH without installing that, which would start its server.
@@ -188,15 +227,29 @@ source .dev/production.sh
 # shellcheck source=.dev/conda_grpc.sh
 source .dev/conda_grpc.sh
 
+gcc_major() {
+    gcc -dumpfullversion | cut -d . -f 1
+}
+
+# Prints the directories that pkg-config must search, as meson takes them; makes what is missing.
+libraries_path() { # "shared", if RocksDB must be a shared library
+    local path
+    path=$(mended_rocksdb_path "$@") || return
+    has_recent_grpc || path+=,$(substitute_grpc_path) || return
+    echo "$path${PKG_CONFIG_PATH:+,${PKG_CONFIG_PATH//:/,}}"
+}
+
 # Configures build/NAME on first use, and again when its options have changed. Returns its failure.
 configure() { # name, compiler, meson options...
-    local name=$1 compiler=$2 wanted mended
+    local name=$1 compiler=$2 wanted libraries linking=static
     shift 2
     if [[ $* != *-Dpkg_config_path=* ]]; then
-        mended=$(mended_rocksdb_path) || return
-        [[ -n $mended ]] || mended=$(tr : , <<<"${PKG_CONFIG_PATH:-}") # a RocksDB built by hand
-        set -- "$@" "-Dpkg_config_path=$mended"
+        [[ $* != *-Db_sanitize=* ]] || linking=shared
+        libraries=$(libraries_path "$linking") || return
+        set -- "$@" "-Dpkg_config_path=$libraries"
     fi
+    # Only the warnings of Debian's compilers are known. Another's must not end a first build.
+    [[ $compiler != gcc || $(gcc_major) == 1[24] ]] || set -- "$@" -Dwerror=false
     wanted="$compiler $*"
     if [[ -f build/$name/build.ninja && $(cat "build/$name/.options" 2>/dev/null) == "$wanted" ]]; then
         return 0

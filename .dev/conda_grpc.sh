@@ -1,4 +1,4 @@
-# Builds over conda-forge's gRPC, in place of Debian's.
+# conda-forge's gRPC and meson: to test the newest gRPC, and for systems whose own are too old.
 # shellcheck shell=bash disable=SC2154 # ./dev, common.sh and fill_cache set the shared variables
 
 newest_conda_grpc() {
@@ -31,17 +31,56 @@ install_conda_grpc() {
         describe_conda_library libcrypto -lcrypto "" # so code below rpc/ is not compiled anew
 }
 
-# Prints the directory that pkg-config must search. DEV_GRPC chooses a version, such as 1.71.
+# Prints the directory that pkg-config must search for this version.
+path_of_conda_grpc() { # version
+    local version=$1 entry
+    entry=$(cache_entry "grpc-$version-conda" "$(declare -f describe_conda_library install_conda_grpc)")
+    fill_cache "$entry" install_conda_grpc && echo "$entry/lib/pkgconfig"
+}
+
+# The same for the newest version. DEV_GRPC chooses another, such as 1.71.
 conda_grpc_path() {
-    local version entry wanted=libgrpc${DEV_GRPC:+=$DEV_GRPC}
-    command -v micromamba >/dev/null || die "conda-forge's gRPC needs micromamba, which Debian lacks; get it from the mamba project, and put it on the PATH"
+    local version wanted=libgrpc${DEV_GRPC:+=$DEV_GRPC}
+    command -v micromamba >/dev/null || die "conda-forge's gRPC needs micromamba, which Debian lacks; get it from $micromamba_url, and put it on the PATH"
     version=$(newest_conda_grpc "$wanted") ||
         die "conda-forge offers no $wanted, or cannot be reached; 'micromamba search -c conda-forge libgrpc' lists its versions"
-    entry=$(cache_entry "grpc-$version-conda" "$(declare -f describe_conda_library install_conda_grpc)")
-    fill_cache "$entry" install_conda_grpc || return
+    path_of_conda_grpc "$version" || return
     say "Using gRPC $version of conda-forge"
-    echo "$entry/lib/pkgconfig"
 }
+
+# ---- in place of what is too old -----------------------------------------------------------------
+
+micromamba_url=https://github.com/mamba-org/micromamba-releases
+substitute_meson=1.12.0
+
+# The core counts its own versions, and gRPC 1.51 has the core 29.
+has_recent_grpc() {
+    pkg-config --atleast-version=29 grpc 2>/dev/null
+}
+
+substitute_grpc_path() {
+    path_of_conda_grpc 1.83.1
+}
+
+has_recent_meson() {
+    [[ $(meson --version 2>/dev/null) == [1-9]* ]]
+}
+
+# Only meson goes into bin/, so that the Python beside it does not replace the system's.
+install_conda_meson() {
+    say "Installing meson $substitute_meson from conda-forge, once; the log is $log"
+    micromamba create -q -y -p "$entry/conda" -c conda-forge "meson=$substitute_meson" </dev/null >>"$log" 2>&1 &&
+        mkdir "$entry/bin" && ln -s ../conda/bin/meson "$entry/bin/"
+}
+
+use_recent_meson() {
+    local entry=$cache/meson-$substitute_meson-conda
+    if has_recent_meson; then return; fi
+    fill_cache "$entry" install_conda_meson || exit
+    PATH=$entry/bin:$PATH
+}
+
+# ---- builds over the newest gRPC -----------------------------------------------------------------
 
 # As build/release.
 configure_conda() {

@@ -6,10 +6,12 @@ signs_of() { # package
     case $1 in
     libc6-dev) echo header:stdio.h ;;
     libprotoc-dev) echo file:include/google/protobuf/compiler/plugin.h ;;
-    libgrpc-dev | librocksdb-dev | libcriterion-dev | libjemalloc-dev | libgnutls28-dev | \
+    libgrpc-dev) echo recent:grpc ;;
+    meson) echo recent:meson ;;
+    librocksdb-dev | libcriterion-dev | libjemalloc-dev | libgnutls28-dev | \
         libexpat1-dev | librdkafka-dev | libprotobuf-dev) [[ $1 =~ lib([a-z]+) ]] && echo "library:${BASH_REMATCH[1]}" ;;
     libyaml-dev) echo library:yaml-0.1 ;;
-    libssl-dev) echo library:openssl ;;
+    libssl-dev) echo recent:openssl ;;
     libcurl4-openssl-dev) echo library:libcurl ;;
     libclang-rt-*) echo clang:sanitizers ;;
     lib*-dev) echo "library:${1%-dev}" ;;
@@ -31,9 +33,9 @@ signs_of() { # package
     default-jdk-headless) echo program:javac ;;
     protobuf-compiler-grpc-java-plugin) echo program:grpc_java_plugin ;;
     postgresql) echo postgresql:initdb ;;
-    # Only Debian's own libraries are fetched as source, and patched.
+    ca-certificates) ;; # each system keeps them elsewhere, and its curl knows where
+    # Only Debian's own libraries are fetched as source packages.
     dpkg-dev) ! command -v dpkg-query >/dev/null || echo program:dpkg-source ;;
-    patch) ! command -v dpkg-query >/dev/null || echo program:patch ;;
     binutils) echo program:objdump program:readelf ;;
     build-essential) echo program:make program:dpkg-buildpackage ;;
     chromium-driver) echo program:chromedriver ;;
@@ -74,6 +76,9 @@ probe() { # KIND:NAME
     case $1 in
     program:*) words="the program $name" && PATH=$PATH:/usr/sbin:/sbin command -v "$name" ;;
     library:*) words="the library that pkg-config knows as $name" && pkg-config --exists "$name" ;;
+    recent:grpc) words="gRPC 1.51 or later, or else micromamba" && { command -v micromamba || has_recent_grpc; } ;;
+    recent:meson) words="meson 1.0 or later, or else micromamba" && { command -v micromamba || has_recent_meson; } ;;
+    recent:openssl) words="OpenSSL 3, with its headers" && pkg-config --exists 'openssl >= 3' 'openssl < 4' ;;
     header:*) words="the header $name" && gcc -E -include "$name" -x c /dev/null ;;
     file:*) words=/usr/$name && [[ -e $words ]] ;;
     clang:*) words="clang's $name" && has_part_of_clang "$name" ;;

@@ -46,6 +46,8 @@ production_rocksdb_patches=("$root/storage/patches/rocksdb-$production_rocksdb"{
 fetch_production_rocksdb() {
     local file
     fetch_pinned_rocksdb
+    # This release relies on <cstdint> coming with other headers, which ends with GCC 15.
+    (($(gcc_major) < 15)) || export CXXFLAGS="${CXXFLAGS:-} -include cstdint"
     for file in "${production_rocksdb_patches[@]}"; do apply_patch rocksdb "$file"; done
 }
 
@@ -75,6 +77,33 @@ compile_rocksdb() {
 production_rocksdb_entry() {
     cache_entry "rocksdb-$production_rocksdb-production" "$production_flags" "$pinned_rocksdb_sha256" \
         "$(cat "${production_rocksdb_patches[@]}")" "$(declare -f compile describe compile_rocksdb)"
+}
+
+# The same machine code as a shared library, because the thread sanitizer can only excuse whole
+# libraries. The system's library has another name, and so cannot take its place.
+link_shared_rocksdb() {
+    local name=librocksdb.so.flotilla
+    g++ -shared "-Wl,-soname,$name" -o "$entry/lib/$name" -Wl,--whole-archive "$static/lib/librocksdb.a" \
+        -Wl,--no-whole-archive -llz4 -lpthread >>"$log" 2>&1 &&
+        sed "s|^Libs:.*|Libs: -L$entry/lib -Wl,-rpath,$entry/lib -lrocksdb_pinned -lstdc++|" \
+            "$static/lib/pkgconfig/rocksdb.pc" >"$entry/lib/pkgconfig/rocksdb.pc" &&
+        ln -s "$name" "$entry/lib/librocksdb_pinned.so"
+}
+
+# Prints the directory that pkg-config must search for the packages' RocksDB, on any system.
+pinned_rocksdb_path() { # why the system's will not do, "shared" for a shared library
+    local static entry
+    need "$packages_rocksdb"
+    static=$(production_rocksdb_entry)
+    entry=$static
+    [[ -f $static/ready ]] ||
+        say "$1, so RocksDB $pinned_rocksdb is compiled. That takes about 15 minutes on two processors, once."
+    fill_cache "$static" compile_rocksdb || return
+    if [[ ${2:-} == shared ]]; then
+        entry=$(cache_entry "rocksdb-$pinned_rocksdb-shared" "$static" "$(declare -f link_shared_rocksdb)")
+        fill_cache "$entry" link_shared_rocksdb || return
+    fi
+    echo "$entry/lib/pkgconfig"
 }
 
 # The patch for the installed gRPC (rpc/patches/README.md); /dev/null if there is none.
@@ -116,7 +145,7 @@ compile_grpc() {
 # Prints the directories that pkg-config must search, as meson takes them; compiles what is missing.
 production_path() {
     local rocksdb grpc
-    command -v dpkg-query >/dev/null || die "the production libraries are compiled from Debian's source packages, so they need Debian"
+    command -v dpkg-query >/dev/null || die "gRPC for production is compiled from Debian's source package, so it needs Debian; ./dev demo and ./dev serve do not"
     need "$packages_build $packages_libraries"
     rocksdb=$(production_rocksdb_entry)
     grpc=$(cache_entry "grpc-$(installed_version libgrpc-dev)-production" "$production_flags" \

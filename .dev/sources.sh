@@ -1,4 +1,4 @@
-# Debian's source packages, and the cache for what is compiled from them.
+# The sources of libraries, and the cache for what is compiled from them.
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 # Outside the checkout: every clone shares it, and it survives ./dev clean.
@@ -53,6 +53,11 @@ debian_mirror() {
         die "apt knows no source of Debian; add one, and run apt-get update"
 }
 
+# Ubuntu's apt knows only Ubuntu, and would not trust Debian's signatures.
+is_debian_known_to_apt() {
+    (debian_mirror) &>/dev/null
+}
+
 apt_apart() { # what apt-get is to do...
     apt-get -q -o Dir::Etc::sourcelist=/dev/null -o "Dir::Etc::sourceparts=$PWD/apt/parts" \
         -o "Dir::State::lists=$PWD/apt/lists" -o APT::Sandbox::User= "$@" >>"$log" 2>&1
@@ -88,24 +93,63 @@ fetch_source() { # source package, the binary package that gives the version
 
 pinned_rocksdb=9.10.0
 pinned_rocksdb_sha256=fdccab16133c9d927a183c2648bcea8d956fb41eb1df2aacaa73eb0b95e43724
+pinned_rocksdb_url=https://github.com/facebook/rocksdb/archive/refs/tags/v$pinned_rocksdb.tar.gz
+pinned_rocksdb_file=rocksdb_$pinned_rocksdb.orig.tar.gz
 
-# Unpacks the authors' archive of Debian 13's source package, which is the same in every revision.
-fetch_pinned_rocksdb() {
-    local file=rocksdb_$pinned_rocksdb.orig.tar.gz
-    say "Fetching RocksDB $pinned_rocksdb from Debian 13"
-    { debian_13_lists deb-src && apt_apart source --download-only --tar-only rocksdb/trixie; } ||
-        die "Debian 13's source package rocksdb cannot be downloaded; see $log"
-    sha256sum --check <<<"$pinned_rocksdb_sha256  $file" >>"$log" 2>&1 ||
-        die "Debian 13's source package does not have the expected $file; see $log"
-    { mkdir rocksdb && tar -xf "$file" -C rocksdb --strip-components 1; } || die "$file cannot be unpacked"
+# Each of these three puts its authors' archive into the working directory.
+rocksdb_from_file() {
+    cp -- "$DEV_ROCKSDB_SOURCE" "$pinned_rocksdb_file"
 }
 
-# The patch for the installed RocksDB; nothing if there is none. Configuring tries the library anyway.
+# Every revision of Debian 13's source package has the same archive.
+rocksdb_from_apt() {
+    debian_13_lists deb-src && apt_apart source --download-only --tar-only rocksdb/trixie
+}
+
+rocksdb_from_authors() {
+    need curl ca-certificates
+    curl --fail --silent --show-error --location --connect-timeout 20 --speed-limit 1000 \
+        --speed-time 60 --output "$pinned_rocksdb_file" "$pinned_rocksdb_url"
+}
+
+try_rocksdb_source() { # function, where it looks
+    say "Fetching RocksDB $pinned_rocksdb from $2"
+    rm -f "$pinned_rocksdb_file"
+    if ! ("$1") >>"$log" 2>&1; then
+        say "    It cannot be had from there."
+        return 1
+    fi
+    sha256sum --check <<<"$pinned_rocksdb_sha256  $pinned_rocksdb_file" >>"$log" 2>&1 && return
+    say "    That file has the wrong checksum, and is not used."
+    return 1
+}
+
+# Unpacks the first archive that has the right checksum into rocksdb/.
+fetch_pinned_rocksdb() {
+    { [[ -n ${DEV_ROCKSDB_SOURCE:-} ]] && try_rocksdb_source rocksdb_from_file "$DEV_ROCKSDB_SOURCE"; } ||
+        { is_debian_known_to_apt && try_rocksdb_source rocksdb_from_apt "Debian 13"; } ||
+        try_rocksdb_source rocksdb_from_authors "$pinned_rocksdb_url" ||
+        die "the source of RocksDB $pinned_rocksdb cannot be had; $log says why. On any machine, download
+    $pinned_rocksdb_url
+whose SHA-256 is $pinned_rocksdb_sha256.
+Copy it here, and repeat your command after
+    export DEV_ROCKSDB_SOURCE=/path/to/that/file.tar.gz"
+    { mkdir rocksdb && tar -xf "$pinned_rocksdb_file" -C rocksdb --strip-components 1; } ||
+        die "$pinned_rocksdb_file cannot be unpacked"
+}
+
+# The patch for the installed RocksDB; nothing if there is none, or if that is not Debian's package,
+# whose way of compiling is known. Configuring tries the library anyway.
 rocksdb_patch() {
     local file
-    command -v dpkg-query >/dev/null || return 0
-    file=$root/storage/patches/rocksdb-$(pkg-config --modversion rocksdb).patch
+    [[ -z $(missing_packages librocksdb-dev) ]] || return 0
+    file=$root/storage/patches/rocksdb-$(pkg-config --modversion rocksdb 2>/dev/null).patch || return 0
     [[ ! -f $file ]] || echo "$file"
+}
+
+# Whether PKG_CONFIG_PATH leads to a RocksDB that was patched by hand (storage/patches/README.md).
+has_own_rocksdb() {
+    [[ $(pkg-config --variable=flotilla_ingestion rocksdb 2>/dev/null) == patched ]]
 }
 
 # As Debian compiles the library, assertions included: the classes must be laid out alike.
@@ -144,13 +188,31 @@ Libs: -Wl$wanted -L$entry/lib -lrocksdb_mended -lrocksdb -lstdc++
 PC
 }
 
-# Prints the directory that pkg-config must search for a sound RocksDB; nothing if the system's is one.
-mended_rocksdb_path() {
+# Prints the directory that pkg-config must search for a patched RocksDB: the user's own, the
+# system's with the mended files, or else the pinned release. Compiles what is missing.
+mended_rocksdb_path() { # "shared", if RocksDB must be a shared library
     local file entry
+    if has_own_rocksdb; then
+        pkg-config --variable=pcfiledir rocksdb
+        return
+    fi
     file=$(rocksdb_patch)
-    [[ -n $file ]] || return 0
+    if [[ -z $file ]]; then
+        pinned_rocksdb_path "This system has no RocksDB that Flotilla can patch" "$@"
+        return
+    fi
     entry=$(cache_entry "rocksdb-$(installed_version librocksdb-dev)" "$(cat "$file")" "$mended_flags" \
         "$(declare -f compile_mended_files)")
-    fill_cache "$entry" compile_mended_files || return
-    echo "$entry/lib/pkgconfig"
+    # Once the pinned release has taken its place, no run waits for the source package again.
+    if [[ ! -f $entry/no-source || ! -f $(production_rocksdb_entry)/ready ]]; then
+        if fill_cache "$entry" compile_mended_files; then
+            echo "$entry/lib/pkgconfig"
+            return
+        fi
+        # The pinned release helps only if another version's source could not be fetched.
+        [[ -d $entry/work && ! -d $entry/work/rocksdb && $file != */rocksdb-$pinned_rocksdb.patch ]] || return 1
+        touch "$entry/no-source"
+        say "Going on with RocksDB $pinned_rocksdb in place of the system's"
+    fi
+    pinned_rocksdb_path "The system's RocksDB cannot be patched without its source" "$@"
 }

@@ -32,32 +32,21 @@ TEXT
 }
 
 command_run() {
+    local script="" packages=$packages_split
+    case " $* " in
+    *" --story "*) script=bench/story.py packages=python3 ;;
+    *" --disaster "*) script=bench/disaster/disaster.py ;;
+    *" --sale "*) script=bench/sale/sale.py ;;
+    *" --wallet "*) script=bench/wallet/wallet_demo.py ;;
+    *" --standby "*) script=bench/wallet/standby_demo.py ;;
+    *" --kubernetes "*) script=bench/kubernetes/kubernetes_demo.py packages=python3 ;;
+    esac
+    [[ -z $script ]] || need "$packages_build $packages"
     build_release cmd/flotilla
-    if [[ " $* " == *" --story "* ]]; then
-        need python3
-        FLOTILLA_BIN=$root/$flotilla exec bench/story.py "$@"
-    fi
-    if [[ " $* " == *" --disaster "* ]]; then
-        need "$packages_split"
-        FLOTILLA_BIN=$root/$flotilla exec bench/disaster/disaster.py "$@"
-    fi
-    if [[ " $* " == *" --sale "* ]]; then
-        need "$packages_split"
-        FLOTILLA_BIN=$root/$flotilla exec bench/sale/sale.py "$@"
-    fi
-    if [[ " $* " == *" --wallet "* ]]; then
-        need "$packages_split"
-        FLOTILLA_BIN=$root/$flotilla exec bench/wallet/wallet_demo.py "$@"
-    fi
-    if [[ " $* " == *" --standby "* ]]; then
-        need "$packages_split"
-        FLOTILLA_BIN=$root/$flotilla exec bench/wallet/standby_demo.py "$@"
-    fi
-    if [[ " $* " == *" --kubernetes "* ]]; then
-        need python3
+    [[ -n $script ]] || exec "$flotilla" demo "$@"
+    if [[ $script == bench/kubernetes/* ]]; then
         want_kubernetes
-        FLOTILLA_BIN=$root/$flotilla PYTHONPATH=$root/bench/harness \
-            exec bench/kubernetes/kubernetes_demo.py "$@"
+        export PYTHONPATH=$root/bench/harness
     fi
-    exec "$flotilla" demo "$@"
+    FLOTILLA_BIN=$root/$flotilla exec "$script" "$@"
 }

@@ -10,10 +10,12 @@ packages: without the assertions of its binary packages. That takes about 20 min
 processors, once for each version and set of flags; ./dev package, ./dev test --production and
 ./dev bench compare do it automatically. The result stays in ~/.cache/flotilla, or under
 $XDG_CACHE_HOME. The demo and other tests use Debian's binaries, with parts of RocksDB patched.
-`flotilla version` says which are in use.
+Where the system's RocksDB cannot be patched, they too use the one for production, which alone takes
+about 15 minutes. `flotilla version` says which are in use. DEV_ROCKSDB_SOURCE names a copy of
+RocksDB's archive, for a machine that cannot download it.
 
     --build     also build the program and the C library with them, in build/production/
-    --path      only patch the system's RocksDB, and print the value of meson's -Dpkg_config_path
+    --path      only prepare the demo's libraries, and print the value of meson's -Dpkg_config_path
     --remove    remove all compiled libraries from the cache
 TEXT
 }
@@ -25,11 +27,11 @@ command_run() {
     --build) build_production ;;
     --path)
         need "$packages_build"
-        mended_rocksdb_path
+        libraries_path
         return
         ;;
     --remove)
-        rm -rf "$cache"/{rocksdb,grpc}-*
+        rm -rf "$cache"/{rocksdb,grpc,meson}-*
         echo '{"libraries":"of the system"}'
         return
         ;;

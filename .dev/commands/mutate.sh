@@ -20,7 +20,7 @@ TEXT
 command_run() {
     if [[ " $* " != *" --list "* && " $* " != *" --verify "* ]]; then
         need "$packages_build python3 git lld"
-        PKG_CONFIG_PATH=$(mended_rocksdb_path) || exit
+        PKG_CONFIG_PATH=$(libraries_path | tr , :) || exit
         export PKG_CONFIG_PATH
     fi
     exec tests/mutations/mutate.py "$@"

@@ -163,13 +163,30 @@ only if at least one case passed and none failed.
 TEXT
 }
 
+# All at once, so that a system without apt gets one list. A path's cluster tests are looked up
+# here, because choose_by_paths configures the build.
+need_for_tests() {
+    local packages="$packages_build $packages_test" tests=("${usual_tests[@]}") path
+    [[ $ci$sanitizers == falsefalse ]] || packages+=" llvm" # it gives the sanitizers' reports their names
+    if [[ $ci == true ]]; then
+        packages+=" $packages_lint_new"
+        tests+=("${long_tests[@]}")
+    fi
+    for path in "${paths[@]}"; do
+        [[ ! -d tests/cluster/$path ]] || path=tests/cluster/$path
+        [[ $path != tests/cluster* || ! -e $path ]] ||
+            mapfile -t -O "${#tests[@]}" tests < <(find "$path" -name '*_test.py')
+    done
+    [[ $ci$quick == falsetrue ]] || packages+=" $(packages_of_cluster_tests "${tests[@]}")"
+    need "$packages"
+}
+
 command_run() {
     read_options "$@"
-    need "$packages_build $packages_test"
+    [[ ${#paths[@]} -gt 0 ]] || list_cluster_tests
+    need_for_tests
     use_compiler_cache
-    if [[ ${#paths[@]} -gt 0 ]]; then choose_by_paths "${paths[@]}"; else list_cluster_tests; fi
-    [[ $ci == false ]] || need "$packages_lint_new"
-    [[ $ci$sanitizers == falsefalse ]] || need llvm # it gives the sanitizers' reports their names
+    [[ ${#paths[@]} -eq 0 ]] || choose_by_paths "${paths[@]}"
     if [[ $ci == true ]]; then
         prepare_cluster_tests "${usual_tests[@]}" "${long_tests[@]}" "${sanitized_tests[@]}"
         build_node_client

@@ -21,7 +21,7 @@ sanitizer_options=("-Dc_args=-g1 -fno-sanitize-recover=all" -Dc_link_args=-fuse-
     -Db_lundef=false -Djemalloc=false)
 
 build_with_gcc() {
-    configure_release && ninja -C build/release | show_progress release
+    configure_release 2>&3 && ninja -C build/release | show_progress release
 }
 
 storage_tests=(storage storage_damage storage_late_flush storage_manifest)

@@ -40,6 +40,18 @@ list_cluster_tests() {
     done
 }
 
+# The packages for what prepare_cluster_tests will ask for. With apt, it unpacks the servers instead.
+packages_of_cluster_tests() { # tests...
+    local servers=etcd-server
+    [[ $# -gt 0 ]] || return 0
+    if grep -q '^# Only in CI: ' "${@%@*}"; then
+        echo "$packages_long_test"
+        servers+=" promtool"
+    fi
+    command -v npm >/dev/null || echo npm
+    command -v apt-get >/dev/null || echo "$servers"
+}
+
 # Installs and builds what these tests need. Only those that are left to CI need the large packages.
 prepare_cluster_tests() { # tests...
     [[ $# -gt 0 ]] || return 0

@@ -26,9 +26,10 @@ if rocksdb_unsafe
   verdict = 'RocksDB @0@ is UNSAFE. @1@'.format(rocksdb_dep.version(), ' '.join(rocksdb_faults))
   if not get_option('unsafe_rocksdb')
     error(verdict,
-      'On Debian 12 or 13, use ./dev, or add -Dpkg_config_path="$(./dev libraries --path)".',
-      'Elsewhere, build RocksDB 9.10.0 as storage/patches/README.md shows.',
-      'For data that you can afford to lose, -Dunsafe_rocksdb=true accepts this library.')
+      './dev builds a patched one, unless PKG_CONFIG_PATH leads to one that is marked as patched.',
+      'If you run meson yourself, add -Dpkg_config_path="$(./dev libraries --path)",',
+      'or build RocksDB 9.10.0 as storage/patches/README.md shows,',
+      'or, for data that you can afford to lose, give meson -Dunsafe_rocksdb=true.')
   endif
   warning(verdict, 'Only -Dunsafe_rocksdb=true lets it pass.')
   # The warning scrolls away; the summary comes last.

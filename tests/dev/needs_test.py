@@ -1,41 +1,21 @@
 #!/usr/bin/python3
 """./dev finds the versions of its tools, and says what is missing where it cannot install."""
 
-import pathlib
 import re
-import shutil
 import subprocess
 import tempfile
 import unittest
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-BASICS = "bash awk sed tr dirname realpath uname nproc mktemp env tee grep rm find mkdir".split()
+from machine import ROOT, Machine
+
 WANTED = "ninja-build libyaml-dev libzstd-dev valgrind valgrind"
 
 
-class Machine(unittest.TestCase):
-    """A PATH with the shell's usual tools, and with scripts for all that a test gives it."""
+def listed(done: subprocess.CompletedProcess[str]) -> list[str]:
+    return re.findall(r"^    .*\(in Debian: (.*)\)$", done.stderr, re.M)
 
-    def setUp(self) -> None:
-        self.path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in BASICS:
-            (self.path / name).symlink_to(str(shutil.which(name)))
-        self.program("id", "echo 1000")
-        self.program("ninja")
-        self.program("pkg-config", "[[ $2 == libzstd ]]")
 
-    def program(self, name: str, script: str = "") -> None:
-        (self.path / name).write_text(f"#!/bin/bash\n{script}\n")
-        (self.path / name).chmod(0o755)
-
-    def debian(self, apt: str = 'echo "$*"') -> None:
-        self.program("dpkg-query", "exit 1")
-        self.program("apt-get", apt)
-
-    def dev(self, command: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(["bash", "-c", f"source '{ROOT}/dev'; {command}"], check=False,
-                              env={"PATH": str(self.path)}, capture_output=True, text=True)
-
+class Needs(Machine):
     def lists_then_goes_on(self, why: str) -> None:
         done = self.dev(f"need {WANTED}")
         self.assertEqual(done.returncode, 1)
@@ -64,6 +44,46 @@ class Machine(unittest.TestCase):
         self.debian("[[ $1 == update ]]")
         self.program("id", "echo 0")
         self.lists_then_goes_on("apt-get install failed")
+
+    def test_a_name_that_apt_lacks_does_not_keep_the_others_out(self) -> None:
+        self.debian(f'echo "$*" >{self.path}/asked; [[ $* != *valgrind* ]]')
+        self.program("apt-cache", "[[ $2 != valgrind ]] && echo Package: $2")
+        self.program("id", "echo 0")
+        done = self.dev("need libzstd-dev valgrind")
+        self.assertRegex((self.path / "asked").read_text(), "^install .* libzstd-dev$")
+        self.assertIn("apt does not know valgrind", done.stderr)
+        self.assertEqual((done.returncode, listed(done)), (1, ["valgrind"]))
+
+    def test_without_apt_a_command_lists_all_at_once(self) -> None:
+        for command, also in {"demo --story": "", "test tests/cluster/etcd": "npm etcd-server",
+                              "test --ci": "llvm clang-tidy valgrind npm promtool"}.items():
+            done = self.dev(f"main {command}")
+            self.assertEqual((done.returncode, done.stderr.count("Install these")), (1, 1))
+            self.assertLessEqual({"meson", "libgrpc-dev", "cmake", "liblz4-dev", *also.split()},
+                                 set(listed(done)))
+            self.assertNotIn("librocksdb-dev", listed(done))
+
+    def test_old_versions_are_listed_or_come_from_conda_forge(self) -> None:
+        self.debian()
+        self.program("dpkg-query", "printf 'ii %s\\n' meson libgrpc-dev")
+        self.program("pkg-config", "exit 1")
+        self.program("meson", "echo 0.61.2")
+        self.program("gcc", "echo 11.4.0")
+        command = "need meson libgrpc-dev; meson; mended_rocksdb_path() { echo R; }; libraries_path"
+        done = self.dev(command)
+        self.assertEqual((done.returncode, listed(done)), (1, ["meson", "libgrpc-dev"]))
+        self.assertIn("micromamba is a single program, from https://", done.stderr)
+        self.program("new-meson", "echo 1.12.0")
+        self.program("micromamba", f'mkdir -p "$5/bin"; cp {self.path}/new-meson "$5/bin/meson"')
+        done = self.dev(command)
+        self.assertRegex(done.stdout, r"^1\.12\.0\nR,\S+/grpc-1\.83\.1-conda-\w+/lib/pkgconfig\n$")
+
+    def test_only_the_warnings_of_a_known_gcc_are_errors(self) -> None:
+        self.program("meson", 'mkdir "$2"; echo "$*"')
+        for version, lenient in ("12.2.0", False), ("13.3.0", True), ("14.2.0", False):
+            self.program("gcc", f"echo {version}")
+            done = self.dev(f"cd {self.path}; configure b gcc -Dpkg_config_path=")
+            self.assertEqual((done.returncode, "-Dwerror=false" in done.stdout), (0, lenient))
 
     def test_parts_of_llvm_fit_the_clang_that_is_here(self) -> None:
         self.debian()

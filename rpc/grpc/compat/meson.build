@@ -20,7 +20,7 @@ foreach library : [
     library['found']) + 'library works. Use @0@, or '.format(library['tested'])
   run_tests = 'run the tests that rpc/grpc/compat/README.md names.'
   if not library['is_accepted'] and not get_option('untried_libraries')
-    error(untested + 'configure with -Duntried_libraries=true and ' + run_tests)
+    error(untested + 'run meson yourself with -Duntried_libraries=true and ' + run_tests)
   elif not library['is_tested']
     warning(untested + run_tests)
     summary(library['found'], 'not tested; see rpc/grpc/compat/README.md')
