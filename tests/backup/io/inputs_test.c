@@ -7,6 +7,7 @@
 #include "backup/io/target/s3_credentials.h"
 #include "backup/io/target/s3_profile.h"
 #include "backup/io/target/s3_reply.h"
+#include "backup/io/target/s3_signature.h"
 #include "backup/io/target/s3_web_identity.h"
 #include "backup/io/url.h"
 #include "base/prng.h"
@@ -123,6 +124,42 @@ Test(backup_s3_reply, only_a_whole_document_is_a_listing) {
     cr_assert_str_eq(buf_text(&reply.keys), "a&b");
     cr_assert_str_eq(buf_text(&reply.token), "t");
     backup_s3_reply_done(&reply);
+}
+
+#define EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+
+static void expect_signature(const char *resource, const char *range, const char *expected) {
+    const struct backup_s3_credential_texts texts = {
+        .key_id = "id", .key = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"};
+    struct backup_s3_credentials keys;
+    struct buf error = {0}, headers = {0}, found = {0};
+    cr_assert_eq(backup_s3_credentials_make(&texts, &error, &keys), STATUS_OK);
+    buf_printf(&headers,
+               "host:examplebucket.s3.amazonaws.com\n%sx-amz-content-sha256:" EMPTY_SHA256
+               "\nx-amz-date:20130524T000000Z\n",
+               range);
+    const struct backup_s3_signing signing = {.method = "GET",
+                                              .region = "us-east-1",
+                                              .resource = resource,
+                                              .headers = slice_from_buf(&headers),
+                                              .body_sha256 = EMPTY_SHA256,
+                                              .time = "20130524T000000Z",
+                                              .credentials = &keys};
+    backup_s3_signature_append(&found, &signing);
+    cr_assert_str_eq(strrchr(buf_text(&found), '=') + 1, expected);
+    backup_s3_credentials_done(&keys);
+    buf_done(&headers);
+    buf_done(&found);
+}
+
+/* The examples of Amazon's documentation, with its example key. */
+Test(backup_s3_signature, matches_amazons_examples) {
+    expect_signature("/test.txt", "range:bytes=0-9\n",
+                     "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41");
+    expect_signature("/?max-keys=2&prefix=J", "",
+                     "34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7");
+    expect_signature("/?lifecycle=", "",
+                     "fea454ca298b7da1c68078a5d1bdbfbbe0d65c699e0f91ac7a200a0136783543");
 }
 
 Test(backup_feed_formats, read_back_what_was_written) {
