@@ -17,11 +17,13 @@ struct s3 {
     struct backup_s3_provider *provider;
     char *bucket;
     char *prefix; /* empty, or with a slash at its end */
+    /* A get has been told that its object is missing, so a denial does not stand for that. */
+    _Atomic bool tells_absence;
 };
 
 /* One attempt at a request, which may take several exchanges. */
 struct attempt {
-    const struct s3 *s3;
+    struct s3 *s3;
     struct backup_request *request;
     uint32_t thread_idx;
     struct backup_s3_credentials credentials;
@@ -103,7 +105,12 @@ static enum status list_page(struct attempt *attempt, struct backup_s3_reply *pa
     buf_done(&resource);
     if (status != STATUS_OK) return status;
     *page = backup_s3_reply_parse(slice_from_buf(&attempt->answer.body));
-    return attempt->answer.code == 200 && page->is_listing ? STATUS_OK : explain(attempt);
+    if (attempt->answer.code == 200 && page->is_listing) return STATUS_OK;
+    const enum status refusal = explain(attempt);
+    if (refusal != STATUS_NOT_FOUND) return refusal;
+    /* The server has taken the bucket's name for an object's. */
+    buf_printf(&attempt->error, "; give --s3-endpoint without the bucket's name");
+    return STATUS_INVALID;
 }
 
 static enum status list(struct attempt *attempt) {
@@ -124,19 +131,16 @@ static enum status list(struct attempt *attempt) {
     return status;
 }
 
-/* NOT_FOUND if a listing proves that the request's object does not exist. */
-static enum status look_up(struct attempt *attempt) {
+/* Whether a listing lacks the request's object. */
+static enum status look_up(struct attempt *attempt, bool *ret_unlisted) {
     struct backup_s3_reply page = {0};
     struct buf key = {0};
     buf_printf(&key, "%s%s", attempt->s3->prefix, attempt->request->name);
-    enum status status = list_page(attempt, &page);
+    const enum status status = list_page(attempt, &page);
     /* A key sorts first among those that begin with it. */
-    const bool absent =
-        page.keys.len > 0 ? strcmp(buf_text(&page.keys), buf_text(&key)) != 0 : !page.truncated;
-    if (status == STATUS_OK && absent) {
-        buf_printf(&attempt->error, "there is no such object");
-        status = STATUS_NOT_FOUND;
-    }
+    if (status == STATUS_OK)
+        *ret_unlisted =
+            page.keys.len > 0 ? strcmp(buf_text(&page.keys), buf_text(&key)) != 0 : !page.truncated;
     buf_done(&key);
     backup_s3_reply_done(&page);
     return status;
@@ -148,26 +152,45 @@ static enum status get_once(struct attempt *attempt, struct backup_extent extent
         attempt, (struct backup_s3_message){.method = BACKUP_S3_GET, .extent = extent});
     if (status != STATUS_OK) return status;
     const bool has_extent = answer->code == 206 || (answer->code == 200 && extent.offset == 0);
+    if (has_extent && answer->is_cut_short) {
+        buf_printf(&attempt->error, "the reply has only a part of the bytes; check any proxy");
+        return STATUS_UNAVAILABLE;
+    }
     if (has_extent && answer->has_etag && !answer->is_html) {
         answer->body.len = min_u64(answer->body.len, extent.len);
         return STATUS_OK;
     }
     status = explain(attempt);
     buf_clear(&answer->body);
+    if (status == STATUS_NOT_FOUND && !answer->is_deleted) attempt->s3->tells_absence = true;
     return attempt->cause == BACKUP_S3_CAUSE_RANGE ? STATUS_OK : status;
 }
 
-/* Leaves the bytes in the answer. A server may deny access to a missing object if the user may list
- * only a part of the bucket. If the listing has the object, it may have arrived in between.
- * A proxy's page can have an ETag, so bytes with no other sign of S3 need a listing too. */
+/* A proxy's page can have an ETag too. */
+static bool may_be_foreign(const struct backup_s3_answer *answer) {
+    return answer->code / 100 == 2 && !answer->has_request_id && !answer->is_binary;
+}
+
+/* Leaves the bytes in the answer. Two answers need a listing and a second get: bytes with no sign
+ * of S3, and a denial. A server may deny access to a missing object if the user may list only a
+ * part of the bucket. A listing may trail, so it counts as proof only with such a server. */
 static enum status get(struct attempt *attempt, struct backup_extent extent) {
     enum status status = get_once(attempt, extent);
-    const struct backup_s3_answer *answer = &attempt->answer;
-    const bool doubtful = status == STATUS_OK && answer->code / 100 == 2 &&
-                          !answer->has_request_id && !answer->is_binary;
+    const bool doubtful = status == STATUS_OK && may_be_foreign(&attempt->answer);
     if (!doubtful && attempt->cause != BACKUP_S3_CAUSE_POLICY) return status;
-    status = look_up(attempt);
-    return status == STATUS_OK ? get_once(attempt, extent) : status;
+    bool unlisted = false;
+    status = look_up(attempt, &unlisted);
+    if (status != STATUS_OK) return status;
+    status = get_once(attempt, extent);
+    if (!unlisted) return status;
+    if (status == STATUS_OK && may_be_foreign(&attempt->answer)) {
+        buf_printf(&attempt->error, "the reply has an object that no listing has, so it may be "
+                                    "a proxy's page; check --s3-endpoint and any proxy");
+        return STATUS_UNAVAILABLE;
+    }
+    if (attempt->cause != BACKUP_S3_CAUSE_POLICY || attempt->s3->tells_absence) return status;
+    buf_assign(&attempt->error, SLICE_LITERAL("there is no such object"));
+    return STATUS_NOT_FOUND;
 }
 
 static enum status read_back(struct attempt *attempt) {
@@ -215,7 +238,7 @@ static enum status dispatch(struct attempt *attempt) {
 
 static enum status perform(struct backup_store *self, struct backup_request *request,
                            uint32_t thread_idx) {
-    const struct s3 *s3 = CONTAINER_OF(self, struct s3, store);
+    struct s3 *s3 = CONTAINER_OF(self, struct s3, store);
     struct attempt attempt = {.s3 = s3, .request = request, .thread_idx = thread_idx};
     enum status status = backup_s3_provider_get(s3->provider, &request->call.cancelled,
                                                 &attempt.error, &attempt.credentials);

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <openssl/md5.h>
+#include <stdlib.h>
 #include <strings.h>
 #include <time.h>
 #include <unistd.h>
@@ -296,6 +297,14 @@ static const char *header(const struct exchange *exchange, const char *name) {
     return result == CURLHE_OK ? found->value : "";
 }
 
+/* A cache may send less than it was asked for. Content-Range ends with the object's size. */
+static bool is_cut_short(const struct exchange *exchange) {
+    const struct backup_extent extent = exchange->message->extent;
+    const size_t len = exchange->answer->body.len;
+    const char *size = strrchr(header(exchange, "Content-Range"), '/');
+    return size && len < extent.len && strtoull(size + 1, NULL, 10) > extent.offset + len;
+}
+
 static void read_head(struct exchange *exchange) {
     struct backup_s3_answer *answer = exchange->answer;
     note(exchange, exchange->http->api.curl_easy_getinfo(exchange->handle, CURLINFO_RESPONSE_CODE,
@@ -306,6 +315,8 @@ static void read_head(struct exchange *exchange) {
     answer->has_request_id = *header(exchange, "x-amz-request-id") != '\0';
     answer->is_html = strcasestr(header(exchange, "Content-Type"), "text/html") != NULL;
     answer->is_binary = strcasestr(header(exchange, "Content-Type"), "/octet-stream") != NULL;
+    answer->is_deleted = strcasecmp(header(exchange, "x-amz-delete-marker"), "true") == 0;
+    answer->is_cut_short = is_cut_short(exchange);
 }
 
 enum status backup_s3_http_send(struct backup_s3_http *http, uint32_t thread_idx,

@@ -30,6 +30,8 @@ struct backup_s3_answer {
     struct buf body; /* the caller frees it */
     bool has_etag, has_request_id, is_html;
     bool is_binary;    /* it has the type of our uploads */
+    bool is_deleted;   /* a delete marker hides the object */
+    bool is_cut_short; /* GET: the body ends before both the extent and the object do */
     bool etag_matches; /* PUT: it is the MD5 of what was sent */
 };
 

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Only S3's own answers count, refusals allow a restart, and credentials are found and renewed."""
 
-# Takes about 15 s.
+# Takes about 20 s.
 
 import json
 import os
@@ -131,6 +131,50 @@ class S3(unittest.TestCase):
             self.assertNotRegex(said, "damaged|--at|--full")
         self.s3.piece_answers = [s3_mock.error(400, "ThrottlingException")]
         self.assertIn("intact", self.command(*verify))
+
+    def back_up_unlisted_pieces(self):
+        self.use_environment()
+        self.put()
+        self.back_up()
+        self.s3.unlisted = {key for key in self.s3.objects if "/piece/" in key}
+        return ["backup", "verify", "--from", "s3://b/p"]
+
+    def test_a_refused_piece_that_is_not_listed_yet_is_no_damage(self):
+        verify = self.back_up_unlisted_pieces()
+        self.s3.piece_answers = [s3_mock.error(403, "AccessDenied")] * 100
+        said = self.command(*verify, code=1)
+        self.assertIn("AccessDenied", said)
+        self.assertNotRegex(said, "damaged|--at|--full")
+
+    def test_a_server_that_denies_missing_objects_is_asked_twice(self):
+        self.s3.only_prefix = "p/"
+        verify = self.back_up_unlisted_pieces()
+        self.s3.piece_answers = [s3_mock.error(403, "AccessDenied")]
+        self.assertIn("intact", self.command(*verify))
+        del self.s3.objects[min(self.s3.unlisted)]
+        self.assertIn("is missing", self.command(*verify, code=1))
+
+    def test_a_delete_marker_does_not_show_that_missing_objects_are_told(self):
+        self.s3.only_prefix = "p/"
+        verify = self.back_up_unlisted_pieces()
+        code, body, _ = s3_mock.error(404, "NoSuchKey")
+        self.s3.piece_answers = [(code, body, {"x-amz-delete-marker": "true"})]
+        self.assertIn("is missing", self.command(*verify, code=1))
+
+    def test_a_foreign_or_short_answer_is_no_damage(self):
+        verify = self.back_up_unlisted_pieces()
+        short = {"ETag": '"0"', "Content-Type": self.s3.content_type,
+                 "Content-Range": "bytes 0-2/99"}
+        for answer in *FOREIGN, (206, b"abc", short):
+            with self.subTest(answer):
+                self.s3.piece_answers = [answer]
+                self.assertIn("intact", self.command(*verify))
+
+    def test_an_endpoint_that_names_the_bucket_is_explained(self):
+        """Such a server takes a listing for a download of the key `b`."""
+        self.use_environment()
+        self.s3.instead = {"GET": s3_mock.error(404, "NoSuchKey")}
+        self.assertIn("--s3-endpoint", self.command("backup", "list", "--from", "s3://b/p", code=1))
 
     def test_objects_that_a_copy_gave_another_type_are_read(self):
         self.use_environment()

@@ -87,6 +87,7 @@ class Server(http.server.ThreadingHTTPServer):
         self.only_prefix = ""  # of listings; access to a missing object is then denied
         self.unreadable = False  # access to every object is denied
         self.piece_answers = []  # to the next downloads of pieces
+        self.unlisted = set()  # keys that listings do not show yet
 
     def __enter__(self):
         threading.Thread(target=self.serve_forever, args=[0.02]).start()
@@ -149,13 +150,14 @@ class Server(http.server.ThreadingHTTPServer):
         if key not in self.objects:
             return error(404, "NoSuchKey")
         part = self.objects[key][int(first):int(last) + 1 if last else None]
-        headers = self.tag(key) | {"Content-Type": self.content_type}
+        span = f"bytes {first}-{int(first) + len(part) - 1}/{len(self.objects[key])}"
+        headers = self.tag(key) | {"Content-Type": self.content_type, "Content-Range": span}
         return (206, part, headers) if part else error(416, "InvalidRange")
 
     def listing(self, prefix, after):
         if not prefix.startswith(self.only_prefix):
             return error(403, "AccessDenied")
-        keys = sorted(key for key in self.objects
+        keys = sorted(key for key in self.objects.keys() - self.unlisted
                       if key > after and key.startswith(prefix) and "/" not in key[len(prefix):])
         rows = "".join(xml(Contents=xml(Key=key)) for key in keys[:1000])
         more = xml(IsTruncated=str(len(keys) > 1000).lower())
