@@ -6,13 +6,16 @@ groups:
       - alert: FlotillaCallsFail
         # By kind, so that reads do not hide failing writes. Conflicts and declined reservations
         # count as "refused". An election leaves the window before `for` ends, and the second half
-        # is for the stray failures of a quiet cluster. Scrape at least once a minute.
+        # ignores the stray failures of a quiet cluster, unless no call gets through. Scrape at
+        # least once a minute.
         expr: |
           sum by (job, kind) (
             rate(flotilla_client_call_seconds_count{outcome=~"failed|timeout"}[2m]))
           / sum by (job, kind) (rate(flotilla_client_call_seconds_count[2m])) > 0.05
-          and sum by (job, kind) (
-            increase(flotilla_client_call_seconds_count{outcome=~"failed|timeout"}[2m])) > 3
+          and (sum by (job, kind) (
+              increase(flotilla_client_call_seconds_count{outcome=~"failed|timeout"}[2m])) > 3
+            or sum by (job, kind) (
+              increase(flotilla_client_call_seconds_count{outcome=~"ok|refused"}[2m])) == 0)
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -25,8 +28,10 @@ groups:
         expr: |
           sum by (job, kind) (rate(flotilla_client_call_seconds_count{outcome="busy"}[2m]))
           / sum by (job, kind) (rate(flotilla_client_call_seconds_count[2m])) > 0.05
-          and sum by (job, kind) (
-            increase(flotilla_client_call_seconds_count{outcome="busy"}[2m])) > 3
+          and (sum by (job, kind) (
+              increase(flotilla_client_call_seconds_count{outcome="busy"}[2m])) > 3
+            or sum by (job, kind) (
+              increase(flotilla_client_call_seconds_count{outcome=~"ok|refused"}[2m])) == 0)
         for: 10m
         labels: {severity: warning}
         annotations:

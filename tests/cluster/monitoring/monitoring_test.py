@@ -187,6 +187,12 @@ class Histories(unittest.TestCase):
         for outcome, alert in ("failed", "CallsFail"), ("timeout", "CallsFail"), ("busy", "CallsTurnedAway"):
             self.expect(self.calls("read", ok="0+90000x30") | self.calls(ok="0+90x30", **{outcome: "0+10x30"}), alert)
 
+    def test_a_quiet_cluster_fails_every_call(self):
+        """As with one program that waits a minute for each answer."""
+        for outcome, alert in ("timeout", "CallsFail"), ("busy", "CallsTurnedAway"):
+            self.expect(self.calls(**{outcome: "0+1x30"}), alert)
+            self.expect(self.calls(**{outcome: "0x9 1 2x19"}))
+
     def test_a_small_disk_refuses_writes_with_a_fifth_free(self):
         self.expect({"flotilla_storage_disk_bytes": "1000x30", "flotilla_storage_disk_free_bytes": "200x30",
                      "flotilla_range_refused_no_space_total": "0x20 1x9"}, "DiskRefusesWrites")
