@@ -159,7 +159,9 @@ class S3(unittest.TestCase):
         verify = self.back_up_unlisted_pieces()
         code, body, _ = s3_mock.error(404, "NoSuchKey")
         self.s3.piece_answers = [(code, body, {"x-amz-delete-marker": "true"})]
-        self.assertIn("is missing", self.command(*verify, code=1))
+        said = self.command(*verify, code=1)
+        self.assertIn("is missing", said)
+        self.assertNotIn("AccessDenied", said)
 
     def test_a_foreign_or_short_answer_is_no_damage(self):
         verify = self.back_up_unlisted_pieces()
