@@ -58,9 +58,16 @@ static const char *given_text(const struct config_table *table, const void *valu
     return text && text[0] ? text : NULL;
 }
 
-static bool wants_json(const struct config_table *table, const void *values) {
-    const struct config_option *option = config_find_option(table, SLICE_LITERAL("json"));
+static bool is_on(const struct config_table *table, const void *values, const char *name) {
+    const struct config_option *option = config_find_option(table, slice_from_text(name));
     return option && *(const bool *)(const void *)((const char *)values + option->offset);
+}
+
+/* A client that a supervisor keeps running, unless it exits with CMD_USAGE. */
+static bool is_service(const struct config_table *table, const void *values) {
+    if (strcmp(table->command, "backup run") == 0) return is_on(table, values, "continuous");
+    if (strcmp(table->command, "feed run") == 0) return !is_on(table, values, "once");
+    return strcmp(table->command, "standby follow") == 0;
 }
 
 /* CMD_UNKNOWN tells a script to repeat the command. This line tells it that repeats will fail. */
@@ -78,7 +85,7 @@ int common_allow_for_earlier_runs(const struct config_table *table, const void *
     const char *key = given_text(table, values, "idempotency-key");
     const char *id = key ? key : given_text(table, values, "request-id");
     if (!id) return code;
-    if (code == CMD_DENIED && wants_json(table, values))
+    if (code == CMD_DENIED && is_on(table, values, "json"))
         print_denial(key ? "idempotency_key" : "request_id", id);
     common_complain_text(table->command,
                          "unknown whether an earlier run is committed. %s it again with "
@@ -111,6 +118,8 @@ static int apply_client(const struct security_options *options, const struct con
     buf_done(&error);
     if (status == STATUS_UNAVAILABLE) return CMD_UNAVAILABLE;
     if (status == STATUS_MISMATCH) return CMD_DENIED;
+    const bool may_pass = status == STATUS_BUSY || status == STATUS_TIMEOUT;
+    if (may_pass && is_service(table, values)) return CMD_FAILED;
     return status == STATUS_OK ? COMMON_GO_ON : CMD_USAGE;
 }
 
@@ -129,9 +138,10 @@ int common_load(const struct config_table *table, const struct command_args *arg
                 const struct common_options *common) {
     struct buf text = {0};
     int result = COMMON_GO_ON;
-    if (load_options(table, args, target, &text) != STATUS_OK) {
+    const enum status status = load_options(table, args, target, &text);
+    if (status != STATUS_OK) {
         common_complain(table->command, &text);
-        result = CMD_USAGE;
+        result = status == STATUS_UNAVAILABLE ? CMD_FAILED : CMD_USAGE;
     } else if (common) {
         apply_common(common);
         if (is_client(&common->security)) result = apply_client(&common->security, table, target);
@@ -196,7 +206,10 @@ enum status common_make_directory(const char *path, struct buf *error) {
             status = describe_errno(error, "create the directory", (const char *)part.data);
     }
     struct stat found;
-    if (status == STATUS_OK && (stat(path, &found) != 0 || !S_ISDIR(found.st_mode))) {
+    if (status == STATUS_OK && stat(path, &found) != 0) {
+        /* A link may lead to a volume that is not mounted yet. */
+        status = describe_errno(error, "open the directory", path);
+    } else if (status == STATUS_OK && !S_ISDIR(found.st_mode)) {
         buf_printf(error, "%s is not a directory; choose another path", path);
         status = STATUS_INVALID;
     }

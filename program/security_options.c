@@ -76,6 +76,7 @@ static enum status check_age(const char *command, const char *option, const char
         buf_printf(error, ". A cluster from before TLS needs neither, but no server answers: %.*s",
                    (int)why.len, (const char *)why.data);
     buf_done(&why);
+    if (age == CLUSTER_AGE_UNANSWERED) return STATUS_BUSY;
     return age == CLUSTER_AGE_BEFORE_TLS ? STATUS_OK : STATUS_INVALID;
 }
 

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "base/access/file_advice.h"
+
 #define FILE_BYTES_MAX (4 << 20)
 
 static bool is_blank(uint8_t byte) {
@@ -85,13 +87,15 @@ static const char *read_whole(FILE *file, struct secret *text) {
 enum status backup_settings_read_file(const char *path, struct buf *error,
                                       struct secret *ret_text) {
     struct secret text = {0};
+    errno = 0;
     FILE *file = fopen(path, "re");
     const char *problem = file ? read_whole(file, &text) : strerror(errno);
+    const bool may_pass = file_failure_may_pass(errno);
     if (file) (void)fclose(file); /* only read from */
     if (problem) {
         buf_printf(error, "cannot read %s: %s", path, problem);
         secret_done(&text);
-        return STATUS_IO;
+        return may_pass ? STATUS_UNAVAILABLE : STATUS_IO;
     }
     *ret_text = text;
     return STATUS_OK;

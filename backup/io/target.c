@@ -123,15 +123,16 @@ static enum status probe_writing(struct backup_store *store, struct buf *error) 
     return STATUS_UNSUPPORTED;
 }
 
-static enum status probe(struct backup_store *store, enum backup_url_kind kind, bool writes,
-                         struct buf *error) {
+static enum status probe(struct backup_store *store, enum backup_url_kind kind,
+                         const struct backup_target_config *config, struct buf *error) {
     struct buf why = {0};
-    const enum status status =
-        writes ? probe_writing(store, &why) : perform_now(store, BACKUP_VERB_LIST, "", &why);
+    const enum status status = config->writes ? probe_writing(store, &why)
+                                              : perform_now(store, BACKUP_VERB_LIST, "", &why);
     if (status != STATUS_OK) buf_append(error, slice_from_buf(&why));
     buf_done(&why);
-    /* A server's refusal may pass while our settings stay the same. */
-    return status == STATUS_INVALID && kind == BACKUP_URL_S3 ? STATUS_UNAVAILABLE : status;
+    /* A refusal may pass while our settings stay the same. */
+    const bool may_pass = kind == BACKUP_URL_S3 || config->is_lasting;
+    return status == STATUS_INVALID && may_pass ? STATUS_UNAVAILABLE : status;
 }
 
 static enum status open_store(const struct backup_target_config *config, struct buf *error,
@@ -153,7 +154,7 @@ enum status backup_target_open(struct rpc_loop *loop, const struct backup_target
     enum backup_url_kind kind = BACKUP_URL_DIRECTORY;
     enum status status = open_store(config, error, &kind, &store);
     if (status != STATUS_OK) return status;
-    status = probe(store, kind, config->writes, error);
+    status = probe(store, kind, config, error);
     if (status != STATUS_OK) {
         store->close(store);
         return status;

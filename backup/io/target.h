@@ -12,6 +12,9 @@ struct backup_target_config {
     const char *s3_endpoint, *s3_region, *s3_credentials_file, *s3_ca_file;
     bool writes; /* create the directory, and check that the target refuses to overwrite */
     bool shared; /* files get the mode that the umask allows, instead of being private */
+    /* For a service. A directory that refuses access is then no wrong setting: its volume may be
+     * read-only for a while, or have left a bare mount point. */
+    bool is_lasting;
 };
 
 /* Blocks until the target has answered. Fails with a sentence; INVALID: the settings are wrong,

@@ -99,3 +99,12 @@ void file_advice_append(struct buf *out, const char *path, enum file_advice_goal
     }
     buf_printf(out, "`");
 }
+
+bool file_failure_may_pass(int cause) {
+    static const int passing[] = {EIO,       ESTALE,       ETIMEDOUT,   ENOTCONN, ECONNABORTED,
+                                  EHOSTDOWN, EHOSTUNREACH, ENETUNREACH, ENODEV,   ENOMEM,
+                                  EMFILE,    ENFILE,       EAGAIN,      EINTR};
+    for (size_t i = 0; i < sizeof(passing) / sizeof(passing[0]); i++)
+        if (cause == passing[i]) return true;
+    return false;
+}

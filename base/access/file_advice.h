@@ -18,4 +18,8 @@ enum file_advice_goal {
  * there. */
 void file_advice_append(struct buf *out, const char *path, enum file_advice_goal goal);
 
+/* Whether a read that failed with the errno `cause` may succeed later, although nobody has changed
+ * the file or its path: a disk, a file server or the kernel's resources have failed. */
+bool file_failure_may_pass(int cause);
+
 #endif

@@ -44,6 +44,7 @@ static enum status unreadable(const char *path, struct buf *error) {
     int cause = errno;
     buf_printf(error, "cannot read %s: %s", path, strerror(cause));
     if (cause == EACCES) advise(path, error);
+    if (file_failure_may_pass(cause)) return STATUS_UNAVAILABLE;
     return cause == ENOENT ? STATUS_NOT_FOUND : STATUS_IO;
 }
 

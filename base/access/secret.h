@@ -26,8 +26,8 @@ static inline struct slice slice_from_secret(const struct secret *secret) {
 }
 
 /* Reads a file or a pipe without another copy. NOT_FOUND, IO, TOO_LARGE; INVALID: its mode gives
- * others than its owner access; only a file of root's may be readable by its group. Each with a
- * sentence. */
+ * others than its owner access; only a file of root's may be readable by its group. UNAVAILABLE:
+ * the failure may pass by itself. Each with a sentence. */
 enum status secret_read_file(const char *path, struct buf *error,
                              struct secret *ret_secret) MUST_CHECK;
 

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/access/file_advice.h"
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/config/config_names.h"
@@ -459,29 +460,38 @@ static enum status on_file_value(void *ctx, const struct config_yaml_pair *pair)
     return set_value(loader, option, pair->value, &source);
 }
 
-/* NULL with a sentence. */
-static FILE *open_file(const char *path, struct buf *error) {
+static enum status explain_errno(const char *verb, const char *path, struct buf *error) {
+    const int cause = errno;
+    buf_printf(error, "cannot %s %s: %s", verb, path, strerror(cause));
+    return file_failure_may_pass(cause) ? STATUS_UNAVAILABLE : STATUS_INVALID;
+}
+
+static enum status open_file(const char *path, struct buf *error, FILE **ret_file) {
     struct buf expanded = {0};
     const char *problem = config_text_path(path, &expanded);
     FILE *file = problem ? NULL : fopen((const char *)expanded.data, "re");
-    if (problem)
+    enum status status = STATUS_OK;
+    if (problem) {
         buf_printf(error, "'%s' %s", path, problem);
-    else if (!file)
-        buf_printf(error, "cannot open %s: %s", path, strerror(errno));
+        status = STATUS_INVALID;
+    } else if (!file) {
+        status = explain_errno("open", path, error);
+    } else {
+        *ret_file = file;
+    }
     buf_done(&expanded);
-    return file;
+    return status;
 }
 
 static enum status read_file(const char *path, struct buf *into, struct buf *error) {
-    FILE *file = open_file(path, error);
-    if (!file) return STATUS_INVALID;
-    enum status status = STATUS_OK;
+    FILE *file = NULL;
+    enum status status = open_file(path, error, &file);
+    if (!file) return status;
     buf_reserve(into, CONFIG_FILE_BYTES_MAX + 1);
     errno = 0;
     into->len = fread(into->data, 1, CONFIG_FILE_BYTES_MAX + 1, file);
     if (ferror(file)) {
-        buf_printf(error, "cannot read %s: %s", path, strerror(errno));
-        status = STATUS_INVALID;
+        status = explain_errno("read", path, error);
     } else if (into->len > CONFIG_FILE_BYTES_MAX) {
         buf_printf(error, "%s is larger than a configuration may be (%u bytes)", path,
                    CONFIG_FILE_BYTES_MAX);

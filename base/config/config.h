@@ -87,8 +87,8 @@ struct config_tables {
 
 /* Fills `target`. `arguments` are those after the command's name; `--config FILE` names the YAML
  * file, which commands may share: a key that only `others` know is skipped. INVALID: `error` says
- * what and how to mend it, and the target is untouched. Reads the environment: call it while there
- * is one thread. */
+ * what and how to mend it, and the target is untouched. UNAVAILABLE: likewise, but the file may be
+ * readable later. Reads the environment: call it while there is one thread. */
 enum status config_load(const struct config_table *table, struct config_tables others,
                         int argument_count, char **arguments, void *target,
                         struct buf *error) MUST_CHECK;

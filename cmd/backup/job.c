@@ -186,38 +186,47 @@ int job_connect(struct job *job) {
 
 /* ---- the target ---- */
 
-bool job_read_key(const char *path, const struct common_options *common, struct buf *error,
-                  struct backup_key *ret_key) {
+/* UNAVAILABLE or INVALID. */
+static enum status load_key(const char *path, const struct common_options *common,
+                            struct buf *error, struct backup_key *ret_key) {
     struct secret text = {0};
     if (!common->security.core_dumps) secret_forbid_core_dumps();
-    if (secret_read_file(path, error, &text) != STATUS_OK) return false;
+    const enum status read = secret_read_file(path, error, &text);
+    if (read != STATUS_OK) return read == STATUS_UNAVAILABLE ? read : STATUS_INVALID;
     const bool has_key = backup_key_parse(slice_from_secret(&text), ret_key);
     if (!has_key) buf_printf(error, "--key-file %s has no key: " BACKUP_KEY_FILE_HELP, path);
     secret_done(&text);
-    return has_key;
+    return has_key ? STATUS_OK : STATUS_INVALID;
 }
 
-static bool read_key(struct running_job *running) {
+bool job_read_key(const char *path, const struct common_options *common, struct buf *error,
+                  struct backup_key *ret_key) {
+    return load_key(path, common, error, ret_key) == STATUS_OK;
+}
+
+static enum status read_key(struct running_job *running) {
     struct job *job = &running->job;
     const char *path = job->options->key_file;
-    if (!path || !path[0]) return true;
-    if (job_read_key(path, &job->options->common, &job->error, &running->key))
-        job->key = &running->key;
-    return job->key != NULL;
+    if (!path || !path[0]) return STATUS_OK;
+    const enum status status = load_key(path, &job->options->common, &job->error, &running->key);
+    if (status == STATUS_OK) job->key = &running->key;
+    return status;
 }
 
 int job_open_target(struct job *job, bool writes) {
     struct running_job *running = running_of(job);
     const struct job_options *options = job->options;
-    if (!read_key(running)) return CMD_USAGE;
+    enum status status = read_key(running);
+    if (status != STATUS_OK) return common_exit_code(status);
     const struct backup_target_config config = {.url = options->url,
                                                 .s3_endpoint = options->s3_endpoint,
                                                 .s3_region = options->s3_region,
                                                 .s3_credentials_file = options->s3_credentials_file,
                                                 .s3_ca_file = options->s3_ca_file,
                                                 .writes = writes,
-                                                .shared = job->shares_files};
-    enum status status = backup_target_open(job->loop, &config, &job->error, &running->target);
+                                                .shared = job->shares_files,
+                                                .is_lasting = job->patience_us == UINT64_MAX};
+    status = backup_target_open(job->loop, &config, &job->error, &running->target);
     if (status != STATUS_OK) return common_exit_code(status);
     running->retrying = backup_retrying_new(running->target, job->patience_us);
     job->objects = backup_retrying_objects(running->retrying);

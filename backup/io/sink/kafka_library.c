@@ -63,7 +63,8 @@ static bool is_fixed(struct slice name) {
 static enum status set_from_file(const struct backup_kafka_api *api, rd_kafka_conf_t *conf,
                                  const char *path, struct buf *error) {
     struct secret text;
-    if (secret_read_file(path, error, &text) != STATUS_OK) return STATUS_INVALID;
+    const enum status read = secret_read_file(path, error, &text);
+    if (read != STATUS_OK) return read == STATUS_UNAVAILABLE ? read : STATUS_INVALID;
     struct backup_settings settings = {.rest = slice_from_secret(&text)};
     const char *problem = NULL;
     while (!problem) {

@@ -281,7 +281,9 @@ enum status backup_directory_open(struct slice path, const struct backup_target_
     if (failure) {
         buf_printf(error, "cannot open the directory %.*s", (int)path.len, path.data);
         close_directory(&directory->store);
-        return explain(failure, error);
+        const enum status status = explain(failure, error);
+        const bool is_refused = failure == EACCES || failure == EPERM || failure == EROFS;
+        return is_refused && config->is_lasting ? STATUS_UNAVAILABLE : status;
     }
     *ret_store = &directory->store;
     return STATUS_OK;

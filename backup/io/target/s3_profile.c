@@ -112,7 +112,8 @@ static const char *chosen_name(void) {
 static enum status add_file(struct backup_s3_profile *profile, const char *path, read_fn *read_file,
                             struct buf *error) {
     struct secret text;
-    if (read_file(path, error, &text) != STATUS_OK) return STATUS_INVALID;
+    const enum status read = read_file(path, error, &text);
+    if (read != STATUS_OK) return read == STATUS_UNAVAILABLE ? read : STATUS_INVALID;
     const enum status status =
         backup_s3_profile_parse(profile, slice_from_secret(&text), chosen_name(), error);
     if (status != STATUS_OK) buf_printf(error, " in %s", path);

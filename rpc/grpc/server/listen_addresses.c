@@ -79,7 +79,9 @@ enum status rpc_listen_explain(const char *listen, const union rpc_socket_addres
                cause == EADDRNOTAVAIL
                    ? "an address of this machine, or a name that resolves only to such addresses"
                    : "another address or port");
-    return STATUS_INVALID;
+    const bool is_wrong =
+        cause == EACCES || cause == EPERM || cause == EAFNOSUPPORT || cause == EINVAL;
+    return is_wrong ? STATUS_INVALID : STATUS_UNAVAILABLE;
 }
 
 /* ---- resolving ---- */
@@ -103,8 +105,9 @@ static void drop_family_if_lacking(struct rpc_listen_addresses *addresses, sa_fa
         *addresses = others;
 }
 
-/* Returns NULL, or what is wrong. */
-static const char *look_up(struct slice name, struct rpc_listen_addresses *addresses) {
+/* A resolver that is not ready can give any error, even that the name does not exist. */
+static enum status look_up(struct slice name, struct rpc_listen_addresses *addresses,
+                           const char **ret_problem) {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
     char host[ADDRESS_BYTES_MAX + 1] = {0};
@@ -112,12 +115,17 @@ static const char *look_up(struct slice name, struct rpc_listen_addresses *addre
     char *zone = strstr(host, "%25"); /* as in a URI */
     if (zone && zone[3]) memmove(zone + 1, zone + 3, strlen(zone + 3) + 1);
     int code = getaddrinfo(host, NULL, &hints, &found);
-    if (code != 0) return gai_strerror(code);
+    if (code != 0) {
+        *ret_problem = gai_strerror(code);
+        return STATUS_UNAVAILABLE;
+    }
     bool fits = true;
     for (const struct addrinfo *at = found; at && fits; at = at->ai_next)
         fits = add(addresses, at);
     freeaddrinfo(found);
-    return fits ? NULL : "the name has too many addresses";
+    if (fits) return STATUS_OK;
+    *ret_problem = "the name has too many addresses";
+    return STATUS_INVALID;
 }
 
 enum status rpc_listen_resolve(const char *listen, struct buf *error,
@@ -129,11 +137,11 @@ enum status rpc_listen_resolve(const char *listen, struct buf *error,
         buf_printf(error, "cannot listen on '%s': it %s", listen, problem);
         return STATUS_INVALID;
     }
-    problem = look_up(address.host, &addresses);
-    if (problem) {
+    const enum status status = look_up(address.host, &addresses, &problem);
+    if (status != STATUS_OK) {
         buf_printf(error, "cannot listen on '%s': %s; an address looks like 127.0.0.1:7001", listen,
                    problem);
-        return STATUS_INVALID;
+        return status;
     }
     drop_family_if_lacking(&addresses, AF_INET6);
     drop_family_if_lacking(&addresses, AF_INET);

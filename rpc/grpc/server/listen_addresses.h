@@ -23,8 +23,8 @@ struct rpc_listen_addresses {
     union rpc_socket_address items[RPC_LISTEN_ADDRESSES_MAX];
 };
 
-/* Leaves out the addresses of a family that this machine lacks, if others remain. INVALID with a
- * sentence. */
+/* Leaves out the addresses of a family that this machine lacks, if others remain. Fails with a
+ * sentence: UNAVAILABLE if the name does not resolve now, else INVALID. */
 enum status rpc_listen_resolve(const char *listen, struct buf *error,
                                struct rpc_listen_addresses *ret_addresses) MUST_CHECK;
 /* Gives all of them this port: the one that the first got for port 0. */
@@ -32,7 +32,8 @@ void rpc_listen_set_port(struct rpc_listen_addresses *addresses, uint16_t port);
 /* A bound socket that does not block or listen, or a negative errno. [::] includes IPv4. */
 int rpc_listen_bind(const union rpc_socket_address *address);
 /* Says that `address` of `listen` could not be bound because of the errno `cause`, and what to do.
- * Returns LOCKED if the port is taken, else INVALID. */
+ * Returns LOCKED if the port is taken, INVALID if it can never be bound, and else UNAVAILABLE, as
+ * for an address that is not assigned yet. */
 enum status rpc_listen_explain(const char *listen, const union rpc_socket_address *address,
                                int cause, struct buf *error) MUST_CHECK;
 

@@ -49,14 +49,15 @@ static struct rpc_tls *new_take(const struct rpc_tls_config *config, struct tls_
 enum status rpc_tls_new(const struct rpc_tls_config *config, struct buf *error,
                         struct rpc_tls **ret_tls) {
     struct buf problem = {0};
-    struct tls_files *files = tls_files_read(config->directory, NULL, &problem);
-    if (files)
+    struct tls_files *files = NULL;
+    const enum status status = tls_files_open(config->directory, &problem, &files);
+    if (status == STATUS_OK)
         *ret_tls = new_take(config, files);
     else
         buf_printf(error, "the certificates in %s cannot be used: %s; see `flotilla cert --help`",
                    config->directory, (const char *)problem.data);
     buf_done(&problem);
-    return files ? STATUS_OK : STATUS_INVALID;
+    return status;
 }
 
 struct rpc_tls *rpc_tls_copy(const struct rpc_tls *tls) {

@@ -33,7 +33,8 @@ struct rpc_tls_config {
 };
 
 /* INVALID, with a sentence: a file is missing or unreadable, others may read the key, the key is
- * not the certificate's, or the certificate names no principal or is not valid under ca.crt now. */
+ * not the certificate's, or the certificate names no principal or is not valid under ca.crt.
+ * BUSY: the cause may pass, since only the time is wrong, or the file system fails. */
 enum status rpc_tls_new(const struct rpc_tls_config *config, struct buf *error,
                         struct rpc_tls **ret_tls) MUST_CHECK;
 struct rpc_tls *rpc_tls_copy(const struct rpc_tls *tls); /* for another loop; NULL gives NULL */

@@ -31,9 +31,14 @@ void tls_files_unref(struct tls_files *files) {
     memory_free(files);
 }
 
+struct refusal {
+    struct buf *text;
+    bool may_pass; /* the cause is the clock or a failing file system, not what the files hold */
+};
+
 /* Always false. */
-static bool refuse(struct buf *error, const char *name, const char *why) {
-    buf_printf(error, "%s: %s", name, why);
+static bool refuse(struct refusal *error, const char *name, const char *why) {
+    buf_printf(error->text, "%s: %s", name, why);
     return false;
 }
 
@@ -43,7 +48,7 @@ static bool refuse(struct buf *error, const char *name, const char *why) {
 static const char open_to_all[] = "every user may write to it; take that away with chmod o-w";
 
 /* In a sticky directory nobody can replace another's file. */
-static bool check_directory(const char *directory, struct buf *error) {
+static bool check_directory(const char *directory, struct refusal *error) {
     struct stat found;
     if (stat(directory, &found) != 0) return true; /* reading says what is missing */
     return (found.st_mode & (S_IWOTH | S_ISVTX)) != S_IWOTH ||
@@ -69,25 +74,28 @@ static const char *read_text(int fd, struct buf *text) {
 
 /* A file that is not there leaves `text` empty. */
 static bool read_file(const char *directory, const char *name, struct buf *text,
-                      struct buf *error) {
+                      struct refusal *error) {
     struct buf path = {0};
     buf_printf(&path, "%s/%s", directory, name);
+    errno = 0;
     int fd = open((const char *)path.data, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     bool denied = fd < 0 && errno == EACCES;
     const char *wrong = fd >= 0 ? read_text(fd, text) : errno == ENOENT ? NULL : strerror(errno);
+    if (wrong) error->may_pass = file_failure_may_pass(errno);
     if (fd >= 0) (void)close(fd); /* only read from */
     if (wrong) refuse(error, name, wrong);
-    if (denied) file_advice_append(error, (const char *)path.data, FILE_ADVICE_PUBLIC);
+    if (denied) file_advice_append(error->text, (const char *)path.data, FILE_ADVICE_PUBLIC);
     buf_done(&path);
     return !wrong;
 }
 
-static bool read_pair(const char *directory, struct tls_files *files, struct buf *error) {
+static bool read_pair(const char *directory, struct tls_files *files, struct refusal *error) {
     if (!read_file(directory, CERTIFICATE_FILE_OWN, &files->chain, error)) return false;
     if (files->chain.len == 0) return true;
     struct buf path = {0};
     buf_printf(&path, "%s/%s", directory, CERTIFICATE_FILE_KEY);
-    enum status status = secret_read_file((const char *)path.data, error, &files->key);
+    enum status status = secret_read_file((const char *)path.data, error->text, &files->key);
+    error->may_pass = status == STATUS_UNAVAILABLE;
     buf_done(&path);
     return status == STATUS_OK;
 }
@@ -111,7 +119,7 @@ static bool same_bytes(const struct tls_files *a, const struct tls_files *b) {
 /* Given as the passphrase, so that OpenSSL asks for none at the terminal. */
 static char no_passphrase[] = "";
 
-static bool check_key(const struct tls_files *files, struct buf *error) {
+static bool check_key(const struct tls_files *files, struct refusal *error) {
     STACK_OF(X509_INFO) *chain = pem_parse(slice_from_buf(&files->chain));
     const X509 *own = sk_X509_INFO_num(chain) > 0 ? sk_X509_INFO_value(chain, 0)->x509 : NULL;
     BIO *input = BIO_new_mem_buf(files->key.data, (int)files->key.len);
@@ -124,16 +132,17 @@ static bool check_key(const struct tls_files *files, struct buf *error) {
                              "it is not the unencrypted key of " CERTIFICATE_FILE_OWN);
 }
 
-static bool check_pair(struct tls_files *files, struct buf *error) {
+static bool check_pair(struct tls_files *files, struct refusal *error) {
     const struct slice chain = slice_from_buf(&files->chain);
     if (chain.len == 0) return true;
     /* The pair in use may have expired. A thief would not mind, so revocations are still taken. */
     if (trust_root_expiry_s(files->trust, &files->own) > 0) return true;
     const char *wrong = trust_verify(files->trust, chain, chain, &files->own);
     if (wrong) {
-        buf_printf(error,
+        buf_printf(error->text,
                    CERTIFICATE_FILE_OWN ": it is not valid under " CERTIFICATE_FILE_CA " (%s)",
                    wrong);
+        error->may_pass = trust_holds_at_another_time(files->trust, chain);
         return false;
     }
     if (files->own.principal.kind == PRINCIPAL_ANONYMOUS)
@@ -143,7 +152,7 @@ static bool check_pair(struct tls_files *files, struct buf *error) {
     return check_key(files, error);
 }
 
-static bool check(struct tls_files *files, struct buf *error) {
+static bool check(struct tls_files *files, struct refusal *error) {
     files->trust = trust_store_new(slice_from_buf(&files->ca));
     if (!files->trust)
         return refuse(error, CERTIFICATE_FILE_CA, "it is missing, or not certificates in PEM");
@@ -151,13 +160,13 @@ static bool check(struct tls_files *files, struct buf *error) {
     files->expiry_s = trust_expiry_s(files->trust, &files->own);
     if (good && files->crl.len > 0)
         good = revocation_list_parse(slice_from_buf(&files->crl), slice_from_buf(&files->ca),
-                                     &files->revocations, error) == STATUS_OK;
+                                     &files->revocations, error->text) == STATUS_OK;
     ERR_clear_error(); /* The core would take what is left for an error of a connection. */
     return good;
 }
 
 static bool check_same_principal(const struct tls_files *files, const struct tls_files *present,
-                                 struct buf *error) {
+                                 struct refusal *error) {
     const struct principal *a = &files->own.principal, *b = &present->own.principal;
     return (a->kind == b->kind && strcmp(a->name, b->name) == 0) ||
            refuse(error, CERTIFICATE_FILE_OWN,
@@ -170,7 +179,7 @@ enum pair_source { PAIR_OF_DIRECTORY, PAIR_OF_PRESENT };
 
 /* NULL with a sentence. */
 static struct tls_files *load(const char *directory, struct tls_files *present,
-                              enum pair_source source, struct buf *error) {
+                              enum pair_source source, struct refusal *error) {
     struct tls_files *files = MEMORY_NEW(struct tls_files), *result = NULL;
     atomic_init(&files->refs, 1);
     if (!check_directory(directory, error)) goto out;
@@ -189,12 +198,22 @@ out:
     return result;
 }
 
+enum status tls_files_open(const char *directory, struct buf *problem,
+                           struct tls_files **ret_files) {
+    struct refusal refusal = {problem};
+    struct tls_files *files = load(directory, NULL, PAIR_OF_DIRECTORY, &refusal);
+    if (!files) return refusal.may_pass ? STATUS_BUSY : STATUS_INVALID;
+    *ret_files = files;
+    return STATUS_OK;
+}
+
 struct tls_files *tls_files_read(const char *directory, struct tls_files *present,
                                  struct buf *problem) {
-    struct tls_files *files = load(directory, present, PAIR_OF_DIRECTORY, problem);
+    struct tls_files *files =
+        load(directory, present, PAIR_OF_DIRECTORY, &(struct refusal){problem});
     if (files || !present) return files;
     struct buf second_problem = {0}; /* it is told once the first is mended */
-    files = load(directory, present, PAIR_OF_PRESENT, &second_problem);
+    files = load(directory, present, PAIR_OF_PRESENT, &(struct refusal){&second_problem});
     buf_done(&second_problem);
     return files ? files : tls_files_ref(present);
 }

@@ -19,6 +19,9 @@ struct tls_files {
     int64_t expiry_s;                    /* Unix time: the earliest end of `own` and its issuers */
 };
 
+/* The first reading. It fails as rpc_tls_new does. */
+enum status tls_files_open(const char *directory, struct buf *problem,
+                           struct tls_files **ret_files) MUST_CHECK;
 /* Returns a reference to the files to use: `present` (may be NULL) unless the directory has others
  * that pass the checks. `problem` gets a sentence about what was not taken. A bad certificate or
  * key does not hold back a new ca.crt or ca.crl. */

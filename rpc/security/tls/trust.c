@@ -113,6 +113,20 @@ const char *trust_verify(const struct trust_store *store, struct slice pem, stru
     return wrong;
 }
 
+bool trust_holds_at_another_time(const struct trust_store *store, struct slice chain_pem) {
+    STACK_OF(X509) *chain = parse_certificates(chain_pem);
+    X509 *leaf = sk_X509_value(chain, 0);
+    X509_STORE_CTX *context = X509_STORE_CTX_new();
+    ASSERT(context && X509_STORE_CTX_init(context, NULL, leaf, chain));
+    X509_STORE_CTX_set0_trusted_stack(context, store->authorities);
+    X509_STORE_CTX_set_flags(context, X509_V_FLAG_NO_CHECK_TIME);
+    const bool holds = leaf && X509_verify_cert(context) == 1;
+    X509_STORE_CTX_free(context);
+    sk_X509_pop_free(chain, X509_free);
+    ERR_clear_error();
+    return holds;
+}
+
 int64_t trust_root_expiry_s(const struct trust_store *store,
                             const struct certificate *certificate) {
     int64_t latest_s = 0;

@@ -20,6 +20,9 @@ void trust_store_free(struct trust_store *store); /* NULL is fine */
  * its path, and ends no later than its intermediates. An unreadable one is zeroed. */
 const char *trust_verify(const struct trust_store *store, struct slice pem, struct slice chain_pem,
                          struct certificate *certificate);
+/* Whether the first certificate of the chain has a path if all periods of validity are ignored.
+ * This only explains a refusal by trust_verify, and must admit nobody. */
+bool trust_holds_at_another_time(const struct trust_store *store, struct slice chain_pem);
 /* When the root of the certificate's path expires, in Unix time. 0: the store does not have it. */
 int64_t trust_root_expiry_s(const struct trust_store *store, const struct certificate *certificate);
 /* The earlier of that and the certificate's own end. */

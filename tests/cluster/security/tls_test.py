@@ -82,7 +82,7 @@ class Tls(unittest.TestCase):
         elsewhere = ["router", "--insecure", "--listen", "192.0.2.1:7000",
                      "--placement", f"127.0.0.1:{free_port()}"]
         self.refuses(elsewhere, "--insecure-listen-anywhere")
-        self.refuses([*elsewhere, "--insecure-listen-anywhere"], "cannot listen")
+        self.assertIn("cannot listen", run([*elsewhere, "--insecure-listen-anywhere"], 20)[2])
         self.refuses(["router", "--tls-mode", "allow"], "--certs-dir and --insecure")
 
     def test_plaintext_beside_tls_must_be_asked_for(self):
