@@ -53,6 +53,7 @@ ledger_sources = files(
   'copier/steps.c',
   'copier/survey.c',
   'copier/tears.c',
+  'copier/vanished.c',
   'copier/walk.c',
   'jobs/archiver.c',
   'jobs/cataloguer.c',

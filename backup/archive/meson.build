@@ -9,6 +9,7 @@ backup_sources += files(
   'following/handover.c',
   'inspection.c',
   'key.c',
+  'later.c',
   'load.c',
   'manifest.c',
   'mend.c',

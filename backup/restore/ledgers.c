@@ -79,12 +79,16 @@ static struct ledger_copier *copier_new(struct backup_ledgers *ledgers) {
     struct backup_restoring *state = ledgers->state;
     const struct backup_restore_config *config = &state->config;
     const bool is_part = state->ledger_part.len > 0;
+    if (config->is_same_cluster && slice_equal(config->prefix, config->into))
+        ledgers->replay = backup_replay_new(state);
     return ledger_copier_new(&(struct ledger_copier_config){
         .task = LEDGER_TASK_RESTORE,
         .port = {state, submit, now_us},
         .cluster_version = router_cluster_version(config->router),
         .entropy = {config->entropy[0], ~config->entropy[1]}, /* not the sender's request ids */
         .source = {ledgers, rewind_source, read_source},
+        .history = ledgers->replay ? backup_replay_history(ledgers->replay)
+                                   : (struct ledger_row_history){0},
         .moment = state->report.at_ts,
         .may_repair = is_part || config->existing != BACKUP_EXISTING_REFUSE,
         .must_repair = is_part,
@@ -154,6 +158,7 @@ bool backup_ledgers_poll(struct backup_ledgers *ledgers, enum ledger_stage stage
 }
 
 void backup_ledgers_done(struct backup_ledgers *ledgers) {
+    backup_replay_free(ledgers->replay);
     ledger_copier_free(ledgers->copier);
     backup_merge_free(ledgers->merge);
     ledger_copy_source_done(&ledgers->versions);

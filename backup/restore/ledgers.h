@@ -4,6 +4,7 @@
 #define FLOTILLA_BACKUP_RESTORE_LEDGERS_H
 
 #include "backup/restore/layers.h"
+#include "backup/restore/replay.h"
 #include "ledger/copier/copier.h"
 
 /* Zeroed, but for the first two. It must not move. */
@@ -11,6 +12,7 @@ struct backup_ledgers {
     struct backup_restoring *state;
     struct backup_layers *layers;
     struct ledger_copier *copier; /* NULL: the prefix has no ledger */
+    struct backup_replay *replay; /* NULL: the backup is not these ledgers' own past */
     struct buf last_name;
     uint64_t rows, bytes;   /* of all of them */
     uint64_t written, kept; /* of the rows, as far as the restore's report has them */

@@ -7,6 +7,7 @@ backup_sources += files(
   'merge.c',
   'pages.c',
   'prefix.c',
+  'replay.c',
   'restore.c',
   'sender.c',
   'span.c',

@@ -54,6 +54,7 @@ struct backup_restore_config {
     enum backup_existing existing;
     /* For the ledgers under `into`, as in ledger_copier_config. The `ctx` of a note is NULL. */
     bool accepts_damage;
+    bool is_same_cluster; /* as the backup's, so its later moments are the ledgers' history */
     uint32_t left_out_count;
     const struct slice *left_out;
     void (*note)(void *ctx, const char *sentence);

@@ -58,6 +58,14 @@ uint64_t recorded_moment(const struct buf *list, const struct backup_catalog *ca
     return hold && reply.facts.cluster_id == catalog->cluster_id ? hold->progress_ts : 0;
 }
 
+bool recorded_is_same_cluster(const struct buf *list, const struct backup_catalog *catalog) {
+    struct history_hold holds[HISTORY_HOLDS_MAX];
+    struct control_reply reply;
+    if (list->len == 0) return false;
+    ASSERT(control_reply_decode(slice_from_buf(list), holds, &reply) == STATUS_OK);
+    return reply.facts.cluster_id == catalog->cluster_id;
+}
+
 bool recorded_is_lost(uint64_t recorded_ts, const struct backup_catalog *catalog, struct buf *out) {
     const uint64_t newest_ts = backup_catalog_newest_moment(catalog);
     if (newest_ts == 0 || newest_ts >= recorded_ts) return false;

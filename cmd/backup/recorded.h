@@ -10,6 +10,7 @@
 int recorded_ask(struct job *job, struct buf *list) MUST_CHECK;
 /* The newest moment that the cluster has stored in this backup; 0: it has no record of that. */
 uint64_t recorded_moment(const struct buf *list, const struct backup_catalog *catalog);
+bool recorded_is_same_cluster(const struct buf *list, const struct backup_catalog *catalog);
 /* Whether the backup ends before that moment. If so, it appends a clause that says so. */
 bool recorded_is_lost(uint64_t recorded_ts, const struct backup_catalog *catalog, struct buf *out);
 

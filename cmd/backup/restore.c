@@ -83,6 +83,7 @@ struct run {
     const struct restore_options *options;
     struct moment at;
     struct buf prefix, into;
+    bool is_same_cluster; /* as the backup's; known only for a prefix */
     struct backup_restore *restore;
     struct restore_progress progress;
     uint64_t well_us; /* when the cluster last took rows, or gave no trouble */
@@ -273,7 +274,7 @@ static int check_against(const struct run *run, struct backup_archive *archive,
     return exit_code == CMD_OK ? give_backs_check(run->job, &restore) : exit_code;
 }
 
-static int check_live_cluster(const struct run *run, struct backup_archive *archive) {
+static int check_live_cluster(struct run *run, struct backup_archive *archive) {
     struct buf holds = {0};
     struct upkeep opening = {run->job, archive};
     int exit_code = recorded_ask(run->job, &holds);
@@ -281,6 +282,8 @@ static int check_live_cluster(const struct run *run, struct backup_archive *arch
         backup_archive_open(archive, upkeep_answer, &opening);
         exit_code = upkeep_wait(&opening);
     }
+    if (exit_code == CMD_OK)
+        run->is_same_cluster = recorded_is_same_cluster(&holds, backup_archive_catalog(archive));
     if (exit_code == CMD_OK) exit_code = check_against(run, archive, &holds);
     buf_done(&holds);
     return exit_code;
@@ -324,6 +327,7 @@ static int run_restore(struct run *run) {
     config.is_of_tuple = key_form_is_tuple(run->options->form, config.prefix);
     config.existing = existing_of(run->options);
     config.accepts_damage = run->options->accept_damage;
+    config.is_same_cluster = run->is_same_cluster;
     config.left_out_count = (uint32_t)ids->count;
     config.left_out = left_out;
     config.note = note;

@@ -88,6 +88,7 @@ int kv_copying_run(struct kv_copying *copying, enum ledger_stage stage) {
     progress_erase(&progress);
     if (report->error) {
         if (!copying->keeps_error) common_complain_text(copying->command, "%s", report->error);
+        if (report->lacks_history) return CMD_UNAVAILABLE;
         return report->is_denied ? CMD_DENIED : CMD_FAILED;
     }
     if (!stop) return CMD_OK;

@@ -15,6 +15,7 @@
 #include "cmd/kv/steps.h"
 #include "cmd/ledger/group.h"
 #include "cmd/ledger/pause.h"
+#include "cmd/ledger/watched_history.h"
 #include "cmd/rows/export_ledgers.h"
 #include "ledger/rows/marker.h"
 
@@ -307,6 +308,7 @@ static int start_copier(struct run *run) {
         left_out[i] = slice_from_text(ids->items[i].text);
     const struct ledger_copier_config config = {.task = LEDGER_TASK_GO_BACK,
                                                 .source = export_ledgers_source(&run->past),
+                                                .history = ledger_watched_history(run->session->kv),
                                                 .moment = run->moment,
                                                 .is_unproven = run->is_unproven,
                                                 .may_repair = true,

@@ -24,5 +24,6 @@ cmd_sources += files(
   'transfer.c',
   'trial_balance.c',
   'typed.c',
+  'watched_history.c',
 )
 subdir('import')

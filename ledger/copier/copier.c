@@ -29,6 +29,7 @@ void ledger_copier_free(struct ledger_copier *copier) {
         ledger_claim_free_traces(&copier->jobs[i].claim);
     }
     ledger_recall_done(&copier->recall);
+    ledger_vanished_done(&copier->vanished);
     ledger_link_free(copier->link);
     router_cursor_done(&copier->cursor);
     ledger_walk_done(&copier->walk);

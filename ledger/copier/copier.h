@@ -7,6 +7,7 @@
 #ifndef FLOTILLA_LEDGER_COPIER_COPIER_H
 #define FLOTILLA_LEDGER_COPIER_COPIER_H
 
+#include "ledger/copier/history.h"
 #include "ledger/rows/copy.h"
 #include "router/claims/lock_set.h"
 
@@ -22,8 +23,6 @@ enum ledger_task {
     LEDGER_TASK_RESTORE,
     LEDGER_TASK_GO_BACK,
 };
-
-enum ledger_read { LEDGER_READ_ROW, LEDGER_READ_END, LEDGER_READ_WAIT, LEDGER_READ_FAILED };
 
 /* The rows of whole ledgers at one moment, in the order of their keys. They have their keys at the
  * target, and the versions that ledger_copy_source_take states. */
@@ -43,6 +42,8 @@ struct ledger_copier_config {
     uint64_t entropy[2];
 
     struct ledger_source source;
+    /* Since `moment`. Zeroed: there is none, or the source is of another ledger or cluster. */
+    struct ledger_row_history history;
     uint64_t moment;     /* of the source; 0: unknown */
     bool is_unproven;    /* nothing shows that the source is this ledger's own past */
     bool may_repair;     /* a ledger may have books here */
@@ -100,6 +101,7 @@ struct ledger_copier_report {
     /* ---- after a failure ---- */
     const char *error; /* NULL: there is none */
     bool is_denied;
+    bool lacks_history;      /* the history has failed, which may pass */
     uint64_t earlier_moment; /* for the same repair without what earlier ones have left out, or 0 */
     uint64_t begun_moment;   /* of the unfinished restore that it has met, or 0 */
     uint64_t dropped_moment; /* that undoes this drop, or the last one if a source is empty; or 0 */

@@ -32,7 +32,7 @@ static enum ledger_step judge_source(struct ledger_copier *copier, struct ledger
     (void)ledger_proof_end(&copier->proof); /* the verdict is enough */
     ledger_recall_end(&copier->recall, &copier->walk, false, false, false);
     if (!copier->link->config.accepts_damage) object_to_copy(copier, job);
-    if (copier->refusal.len > 0) return ledger_step_give_up(copier, job);
+    if (copier->refusal.len > 0) return LEDGER_STEP_NEXT; /* REPLAY refuses */
     ledger_source_conclude(copier, job);
     job->claimed_traces = job->committed_traces;
     return LEDGER_STEP_NEXT;
@@ -118,6 +118,7 @@ const struct ledger_plan_row ledger_plan_copy[] = {
     {LEDGER_STEP_LOOK, ledger_step_look_for_source,
      LEDGER_TO(INSPECT) | LEDGER_TO(SURVEY) | LEDGER_TO(OVER)},
     {LEDGER_STEP_INSPECT, inspect, LEDGER_TO(SURVEY) | LEDGER_TO(OVER)},
+    {LEDGER_STEP_REPLAY, ledger_step_replay},
     {LEDGER_STEP_LOOK_AGAIN, ledger_step_look_again},
     {LEDGER_STEP_PROBE, probe_again},
     {LEDGER_STEP_CLAIM, claim_to_copy},

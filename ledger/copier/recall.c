@@ -53,6 +53,14 @@ static bool counts_for_drops(const struct sighting *seen) {
     return seen->kind != SAW_NOTHING && seen->kind != SAW_EXPIRY;
 }
 
+enum ledger_fact_kind ledger_fact_kind_of(const struct ledger_claim *claim,
+                                          const struct ledger_pair *pair, struct slice value,
+                                          uint64_t version) {
+    const struct sighting seen = see(claim, pair, value, version);
+    if (!counts_for_drops(&seen)) return LEDGER_FACT_NONE;
+    return seen.kind == SAW_TRANSFER ? LEDGER_FACT_TRANSFER : LEDGER_FACT_OTHER;
+}
+
 /* ---- drops ---- */
 
 bool ledger_drop_take(struct ledger_drop *drop, const struct ledger_claim *claim,

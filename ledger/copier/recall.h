@@ -67,6 +67,14 @@ void ledger_recall_tell_of_drop(const struct ledger_claim *claim,
                                 const struct ledger_traces *traces);
 void ledger_recall_done(struct ledger_recall *recall);
 
+/* The facts that books must not lose. An expiry is none of them, since it would happen again. */
+enum ledger_fact_kind { LEDGER_FACT_NONE, LEDGER_FACT_TRANSFER /* done */, LEDGER_FACT_OTHER };
+
+/* Of a row with the pair's key. */
+enum ledger_fact_kind ledger_fact_kind_of(const struct ledger_claim *claim,
+                                          const struct ledger_pair *pair, struct slice value,
+                                          uint64_t version);
+
 /* Counts a row of a ledger that is about to be dropped. True: it is a transfer that was done. */
 bool ledger_drop_take(struct ledger_drop *drop, const struct ledger_claim *claim,
                       const struct range_row *row);

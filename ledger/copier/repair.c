@@ -1,6 +1,7 @@
 /* The plan that repairs a ledger with books: it takes the source's rows, and books the later facts
  * on top. It judges twice. The first time changes nothing, so a refusal disturbs no payment. Only
- * the second time counts, since by then no call can write. */
+ * the second time counts, since by then no call can write. The history is read only the first time,
+ * since that may take long, and calls delete no facts. */
 #include "ledger/copier/steps.h"
 
 /* ---- judging ---- */
@@ -195,6 +196,7 @@ static enum ledger_step rehearse(struct ledger_copier *copier, struct ledger_job
             ledger_source_begin_walk(copier, job);
     }
     object_to_repair(copier, job);
+    if (job->row[1].step == LEDGER_STEP_REPLAY) return LEDGER_STEP_NEXT; /* which refuses */
     return copier->refusal.len > 0 ? ledger_step_give_up(copier, job) : LEDGER_STEP_NEXT;
 }
 
@@ -244,6 +246,7 @@ const struct ledger_plan_row ledger_plan_repair[] = {
     {LEDGER_STEP_SURVEY, survey_books, LEDGER_TO(OVER)},
     {LEDGER_STEP_ORIGINALS, read_originals},
     {LEDGER_STEP_REHEARSE, rehearse},
+    {LEDGER_STEP_REPLAY, ledger_step_replay},
     {LEDGER_STEP_LOOK_AGAIN, ledger_step_look_again},
     {LEDGER_STEP_CLAIM, claim_to_repair},
     {LEDGER_STEP_FENCE, ledger_step_fence},

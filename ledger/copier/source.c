@@ -55,6 +55,34 @@ enum ledger_step ledger_step_look_for_source(struct ledger_copier *copier, struc
     return LEDGER_STEP_SURVEY;
 }
 
+static void object_to_moment(struct ledger_copier *copier, const struct ledger_job *job) {
+    struct buf text = {0};
+    buf_printf(&text, "ledger %.*s: ", LEDGER_SLICE(job->claim.ledger));
+    if (copier->link->config.accepts_damage) {
+        buf_printf(&text, "--accept-damage consents to this. ");
+        ledger_vanished_explain(&copier->vanished, &text);
+        ledger_link_note(copier->link, "%.*s", (int)text.len - 1, buf_text(&text));
+    } else {
+        ledger_vanished_explain(&copier->vanished, &text);
+        if (copier->refusal.len > 0)
+            buf_printf(&text, "Also, %s", buf_text(&copier->refusal));
+        else
+            buf_printf(&text, "Only if they shall stay lost, give --accept-damage");
+        buf_assign(&copier->refusal, slice_from_buf(&text));
+        copier->link->report.earlier_moment = 0;
+    }
+    buf_done(&text);
+}
+
+enum ledger_step ledger_step_replay(struct ledger_copier *copier, struct ledger_job *job) {
+    if (ledger_step_begins(copier))
+        ledger_vanished_begin(&copier->vanished, &job->claim, &copier->survey);
+    if (!ledger_vanished_poll(&copier->vanished)) return LEDGER_STEP_WAIT;
+    if (copier->vanished.count > 0) object_to_moment(copier, job);
+    ledger_vanished_done(&copier->vanished);
+    return copier->refusal.len > 0 ? ledger_step_give_up(copier, job) : LEDGER_STEP_NEXT;
+}
+
 void ledger_source_conclude(struct ledger_copier *copier, struct ledger_job *job) {
     struct ledger_traces *committed = ledger_job_copy_traces(copier, job);
     struct ledger_traces *opened = ledger_job_copy_traces(copier, job);

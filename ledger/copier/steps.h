@@ -10,6 +10,7 @@
 #include "ledger/copier/merge.h"
 #include "ledger/copier/proof.h"
 #include "ledger/copier/recall.h"
+#include "ledger/copier/vanished.h"
 
 enum ledger_step {
     /* ---- judging ---- */
@@ -19,6 +20,7 @@ enum ledger_step {
     LEDGER_STEP_SURVEY,       /* finds what is later than the source */
     LEDGER_STEP_ORIGINALS,    /* reads the transfers on which later ones rest */
     LEDGER_STEP_REHEARSE,     /* checks the rows that WRITE would leave */
+    LEDGER_STEP_REPLAY,       /* searches the history for what a raw deletion has taken */
     LEDGER_STEP_FIND_IMPORTS, /* reads the traces of unfinished ones */
     LEDGER_STEP_FIND_DRAFTS,  /* chooses the importing accounts */
     LEDGER_STEP_CONFIRM,      /* proves that there is nothing to do */
@@ -107,6 +109,7 @@ struct ledger_copier {
     struct ledger_proof proof;
     struct ledger_survey survey; /* from SURVEY to WRITE */
     struct ledger_recall recall; /* from INSPECT or SURVEY to the verdict */
+    struct ledger_vanished vanished; /* of REPLAY */
     struct ledger_drop drop;     /* of TALLY */
     bool drops_transfers;        /* likewise */
     struct ledger_drafts drafts; /* from FIND_DRAFTS on */
@@ -173,6 +176,8 @@ const char *ledger_source_fault(const struct ledger_copier *copier, struct ledge
 enum ledger_step ledger_source_refuse(struct ledger_copier *copier, struct ledger_job *job);
 /* Sets the job's traces after the last walk, and tells what the operator has consented to. */
 void ledger_source_conclude(struct ledger_copier *copier, struct ledger_job *job);
+/* One flag consents to all objections, so REPLAY also gives those that `refusal` has by then. */
+ledger_copier_step_fn ledger_step_replay;
 ledger_copier_step_fn ledger_step_look_for_source, ledger_step_write, ledger_step_check_written;
 
 #endif

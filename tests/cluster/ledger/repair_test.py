@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The commands that pause, drop and repair a ledger. tests/ledger/copier_test.c has the rules."""
+"""The commands that pause, drop and repair a ledger. tests/ledger/copier/ has the rules."""
 
 # Takes about 5 s.
 
@@ -218,8 +218,9 @@ class Repairs(unittest.TestCase):
         self.job("backup", "run", "--to", backup)
         self.assertIn("give --at", self.job("restore", "--from", backup, "--prefix",
                                             "@ledger:gone/", "--missing-only", code=1))
-        code, out, error = cluster.run(
-            ["ledger", "go-back", "gone", "--to", sound_at, "--save", folder, *router])
+        go_back = ["go-back", "gone", "--to", sound_at, "--save", folder]
+        self.assertIn("too early", self.ledger(*go_back, code=1))  # it lacks the redaction
+        code, out, error = cluster.run(["ledger", *go_back, "--accept-damage", *router])
         self.assertEqual(code, 0, error)
         self.assertIn("redacted since may be back", error)
         past, present = sorted(folder.iterdir())

@@ -1,0 +1,313 @@
+#include "ledger/copier/vanished.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "ledger/copier/recall.h"
+
+static struct ledger_vanished *owner_of(struct ledger_replay *replay) {
+    return CONTAINER_OF(replay, struct ledger_vanished, replay);
+}
+
+static uint64_t id_of(struct slice key) {
+    return checksum64_seeded(key, 0);
+}
+
+/* NULL: it is not on the list. */
+static struct ledger_listed_fact *find_fact(const struct ledger_vanished *vanished,
+                                            struct slice key) {
+    struct idmap_node *node = idmap_get(&vanished->facts, id_of(key));
+    return node ? CONTAINER_OF(node, struct ledger_listed_fact, node) : NULL;
+}
+
+static void remove_fact(struct ledger_vanished *vanished, struct idmap_node *node) {
+    memory_free(
+        CONTAINER_OF(idmap_remove(&vanished->facts, node->id), struct ledger_listed_fact, node));
+}
+
+static void remove_facts_from(struct ledger_vanished *vanished, uint64_t first_id) {
+    for (struct idmap_node *node = idmap_next(&vanished->facts, NULL), *next; node; node = next) {
+        next = idmap_next(&vanished->facts, node);
+        if (node->id >= first_id) remove_fact(vanished, node);
+    }
+}
+
+static struct ledger_pair pair_of(struct ledger_vanished *vanished, struct slice key) {
+    struct ledger_pair pair = {key, .scratch = &vanished->scratch};
+    arena_reset(pair.scratch);
+    pair.is_foreign = !ledger_key_decode(pair.scratch, key, &pair.key);
+    return pair;
+}
+
+/* ---- deletions ---- */
+
+/* Calls and archives delete only other rows. */
+static bool deletes_lasting_row(const struct ledger_event *event, const struct ledger_pair *pair) {
+    if (!event->is_deletion || pair->is_foreign) return false;
+    const enum ledger_row row = pair->key.row;
+    return row == LEDGER_ROW_TERMS || row == LEDGER_ROW_CHANGE || row == LEDGER_ROW_DIRECTORY ||
+           row == LEDGER_ROW_DECISION || row == LEDGER_ROW_RECORD || row == LEDGER_ROW_END;
+}
+
+static void note_marking(struct ledger_vanished *vanished, const struct ledger_event *event) {
+    const enum ledger_marker_kind kind =
+        event->is_deletion ? LEDGER_MARKER_NONE : ledger_marker_decode(event->value).kind;
+    MEMORY_RESERVE(vanished->markings, vanished->marking_cap, vanished->marking_count + 1);
+    vanished->markings[vanished->marking_count++] = (struct ledger_marking){
+        event->version, !ledger_marker_leaves_whole(kind) && kind != LEDGER_MARKER_UNKNOWN};
+}
+
+static int compare_markings(const void *left, const void *right) {
+    const uint64_t a = ((const struct ledger_marking *)left)->version;
+    const uint64_t b = ((const struct ledger_marking *)right)->version;
+    return (a > b) - (a < b);
+}
+
+/* The deletion of a span begins with the marker, so a dead command's marker does not cover it. */
+static bool is_raw(const struct ledger_vanished *vanished, uint64_t deleted_at) {
+    size_t low = 0;
+    for (size_t high = vanished->marking_count; low < high;) {
+        const size_t middle = low + ((high - low) / 2);
+        if (vanished->markings[middle].version <= deleted_at)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low == 0 || !vanished->markings[low - 1].may_delete;
+}
+
+/* ---- listing ---- */
+
+static bool is_left_out(const struct ledger_survey *survey, const struct ledger_key *key) {
+    if (key->row == LEDGER_ROW_CHANGE) {
+        const struct ledger_surveyed_account *account = ledger_survey_account(survey, key->account);
+        return account && account->is_left_out;
+    }
+    const struct ledger_later *later = ledger_survey_transfer(survey, key->hash);
+    return later && later->is_left_out;
+}
+
+static void shorten_list(struct ledger_vanished *vanished) {
+    const size_t count_max =
+        (size_t)vanished->claim->link->config.batch_rows * LEDGER_LISTED_FACTS_PER_BATCH_ROW;
+    while (vanished->facts.count > count_max) {
+        vanished->last_id = vanished->first_id + ((vanished->last_id - vanished->first_id) / 2);
+        remove_facts_from(vanished, vanished->last_id + 1);
+    }
+}
+
+static void list_event(struct ledger_replay *replay, const struct ledger_event *event) {
+    struct ledger_vanished *vanished = owner_of(replay);
+    const struct ledger_pair pair = pair_of(vanished, event->key);
+    const uint64_t id = id_of(event->key);
+    if (slice_equal(event->key, replay->span.start) && vanished->first_id == 0)
+        note_marking(vanished, event);
+    vanished->has_deletions |= deletes_lasting_row(event, &pair);
+    if (event->is_deletion || id < vanished->first_id || id > vanished->last_id) return;
+    const enum ledger_fact_kind kind =
+        ledger_fact_kind_of(vanished->claim, &pair, event->value, event->version);
+    if (kind == LEDGER_FACT_NONE || is_left_out(vanished->survey, &pair.key)) return;
+    struct ledger_listed_fact *fact = find_fact(vanished, event->key);
+    if (!fact) {
+        fact = MEMORY_NEW(struct ledger_listed_fact);
+        idmap_put(&vanished->facts, &fact->node, id);
+    }
+    fact->written_at = max_u64(fact->written_at, event->version);
+    fact->kept_until = max_u64(fact->kept_until, max_u64(event->version, event->kept_until));
+    fact->was_done |= kind == LEDGER_FACT_TRANSFER;
+    shorten_list(vanished);
+}
+
+/* ---- striking out ---- */
+
+/* A repeat that was declined after the deletion does not stand for the transfer. The source's
+ * outcome of an id is the first, so it always stands. */
+static bool is_kept(const struct ledger_claim *claim, const struct ledger_pair *pair,
+                    const struct ledger_listed_fact *fact) {
+    struct ledger_record record;
+    if (pair->wanted && ledger_fact_kind_of(claim, pair, pair->wanted->value,
+                                            pair->wanted->version) != LEDGER_FACT_NONE)
+        return true;
+    if (!pair->present) return false;
+    if (fact->was_done && ledger_pair_record(pair, &record))
+        return record.decline.cause == LEDGER_CAUSE_NONE ||
+               record.decline.cause == LEDGER_CAUSE_WITHHELD;
+    return ledger_fact_kind_of(claim, pair, pair->present->value, pair->present->version) !=
+           LEDGER_FACT_NONE;
+}
+
+/* Calls delete no facts, so this needs no snapshot. */
+static void begin_striking(struct ledger_vanished *vanished) {
+    const struct ledger_claim *claim = vanished->claim;
+    router_cursor_open(&vanished->cursor, claim->span.start, claim->span.end, RANGE_AT_NOW,
+                       claim->link->config.batch_rows);
+    ledger_walk_begin(&vanished->walk, claim, &vanished->cursor, (struct ledger_overlay){0});
+    vanished->phase = LEDGER_VANISHED_STRIKE;
+}
+
+static bool strike(struct ledger_vanished *vanished) {
+    struct ledger_pair pair;
+    enum ledger_read read;
+    while ((read = ledger_walk_next(&vanished->walk, &pair)) == LEDGER_READ_ROW) {
+        struct ledger_listed_fact *fact = find_fact(vanished, pair.bytes);
+        if (fact && is_kept(vanished->claim, &pair, fact)) remove_fact(vanished, &fact->node);
+    }
+    return read == LEDGER_READ_END;
+}
+
+/* ---- dating ---- */
+
+static void date_event(struct ledger_replay *replay, const struct ledger_event *event) {
+    if (!event->is_deletion) return;
+    struct ledger_listed_fact *fact = find_fact(owner_of(replay), event->key);
+    if (fact) fact->deleted_at = max_u64(fact->deleted_at, event->version);
+}
+
+/* A gap in the history, or an unsafe recovery, may hide how a row has ended. */
+static bool has_known_end(const struct ledger_listed_fact *fact) {
+    return fact->deleted_at > fact->written_at;
+}
+
+static void count_facts(struct ledger_vanished *vanished) {
+    for (const struct idmap_node *node = idmap_next(&vanished->facts, NULL); node;
+         node = idmap_next(&vanished->facts, node)) {
+        const struct ledger_listed_fact *fact = CONTAINER_OF(node, struct ledger_listed_fact, node);
+        if (has_known_end(fact) && !is_raw(vanished, fact->deleted_at)) continue;
+        vanished->count++;
+        if (fact->written_at > vanished->newest.written_at) vanished->newest = *fact;
+    }
+    remove_facts_from(vanished, 0);
+}
+
+/* A deletion may take many writes, and the books are whole only before the first. */
+static void find_next_deletion(struct ledger_replay *replay, const struct ledger_event *event) {
+    struct ledger_vanished *vanished = owner_of(replay);
+    const struct ledger_pair pair = pair_of(vanished, event->key);
+    if (!deletes_lasting_row(event, &pair) || !is_raw(vanished, event->version)) return;
+    if (event->version > vanished->newest.written_at)
+        vanished->next_deletion = min_u64(vanished->next_deletion, event->version);
+    else
+        vanished->has_earlier_deletion = true;
+}
+
+/* ---- the phases ---- */
+
+static bool replay(struct ledger_vanished *vanished,
+                   void (*take)(struct ledger_replay *, const struct ledger_event *)) {
+    struct ledger_link *link = vanished->claim->link;
+    const struct ledger_row_history *history = &link->config.history;
+    struct buf error = {0};
+    vanished->replay.take = take;
+    const enum ledger_read read = history->replay(history->ctx, &vanished->replay, &error);
+    link->report.lacks_history = read == LEDGER_READ_FAILED;
+    if (read == LEDGER_READ_FAILED) ledger_link_fail(link, slice_from_buf(&error));
+    buf_done(&error);
+    return read == LEDGER_READ_END;
+}
+
+static void end_round(struct ledger_vanished *vanished) {
+    count_facts(vanished);
+    if (vanished->last_id == UINT64_MAX) {
+        vanished->phase = vanished->count > 0 ? LEDGER_VANISHED_FIND_MOMENT : LEDGER_VANISHED_OVER;
+        return;
+    }
+    vanished->first_id = vanished->last_id + 1;
+    vanished->last_id = UINT64_MAX;
+    vanished->phase = LEDGER_VANISHED_LIST;
+}
+
+static void end_listing(struct ledger_vanished *vanished) {
+    if (vanished->marking_count > 0)
+        qsort(vanished->markings, vanished->marking_count, sizeof(*vanished->markings),
+              compare_markings);
+    if (!vanished->has_deletions && !vanished->replay.has_gap)
+        vanished->phase = LEDGER_VANISHED_OVER;
+    else if (vanished->facts.count == 0)
+        end_round(vanished);
+    else
+        begin_striking(vanished);
+}
+
+/* False: the phase is not over yet. */
+static bool run_phase(struct ledger_vanished *vanished) {
+    switch (vanished->phase) {
+    case LEDGER_VANISHED_LIST:
+        if (!replay(vanished, list_event)) return false;
+        end_listing(vanished);
+        break;
+    case LEDGER_VANISHED_STRIKE:
+        if (!strike(vanished)) return false;
+        vanished->phase = LEDGER_VANISHED_DATE;
+        break;
+    case LEDGER_VANISHED_DATE:
+        if (vanished->facts.count > 0 && !replay(vanished, date_event)) return false;
+        end_round(vanished);
+        break;
+    case LEDGER_VANISHED_FIND_MOMENT:
+        if (!replay(vanished, find_next_deletion)) return false;
+        vanished->phase = LEDGER_VANISHED_OVER;
+        break;
+    case LEDGER_VANISHED_OVER:
+        break;
+    }
+    return true;
+}
+
+void ledger_vanished_begin(struct ledger_vanished *vanished, const struct ledger_claim *claim,
+                           const struct ledger_survey *survey) {
+    const struct ledger_copier_config *config = &claim->link->config;
+    const bool has_history = config->history.replay && config->moment < claim->found_at;
+    ledger_vanished_done(vanished);
+    *vanished =
+        (struct ledger_vanished){.claim = claim,
+                                 .survey = survey,
+                                 .phase = has_history ? LEDGER_VANISHED_LIST : LEDGER_VANISHED_OVER,
+                                 .replay = {claim->span, config->moment, claim->found_at},
+                                 .last_id = UINT64_MAX,
+                                 .next_deletion = UINT64_MAX};
+}
+
+bool ledger_vanished_poll(struct ledger_vanished *vanished) {
+    while (vanished->phase != LEDGER_VANISHED_OVER)
+        if (!run_phase(vanished)) return false;
+    if (vanished->replay.has_gap && vanished->count == 0)
+        ledger_link_note(vanished->claim->link,
+                         "ledger %.*s: some of its history since that moment is not known. If a "
+                         "raw deletion took transfers of that time, their ids can pay again",
+                         LEDGER_SLICE(vanished->claim->ledger));
+    return true;
+}
+
+void ledger_vanished_explain(const struct ledger_vanished *vanished, struct buf *out) {
+    const struct ledger_row_history *history = &vanished->claim->link->config.history;
+    const struct ledger_listed_fact *newest = &vanished->newest;
+    ASSERT_CMP(vanished->count, >, 0);
+    const bool is_dated = has_known_end(newest) && vanished->next_deletion != UINT64_MAX;
+    const uint64_t last = is_dated ? vanished->next_deletion - 1 : newest->kept_until;
+    const uint64_t reached = history->last_moment ? history->last_moment(history->ctx, last) : last;
+    const bool is_reached = reached >= newest->written_at;
+    buf_printf(out,
+               "That moment is too early: %" PRIu64 " later %s deleted since, so old ids could pay "
+               "again. Choose version %" PRIu64 ", from just before the deletion. ",
+               vanished->count,
+               vanished->count == 1 ? "transfer, decline, void or change of an account was"
+                                    : "transfers, declines, voids or changes of accounts were",
+               is_reached ? reached : last);
+    if (!is_reached)
+        buf_printf(out, "The backup does not have that version yet, so wait for it, or give the "
+                        "version to 'ledger go-back'. ");
+    if (vanished->has_earlier_deletion)
+        buf_printf(out, "There was another deletion before it, so undo that one afterwards. ");
+}
+
+void ledger_vanished_done(struct ledger_vanished *vanished) {
+    remove_facts_from(vanished, 0);
+    idmap_done(&vanished->facts);
+    memory_free(vanished->markings);
+    router_cursor_done(&vanished->cursor);
+    ledger_walk_done(&vanished->walk);
+    arena_done(&vanished->scratch);
+    *vanished = (struct ledger_vanished){0};
+}
