@@ -1,6 +1,7 @@
 """Mistakes with a ledger's raw rows, and the manual's ways to bring rows back."""
 
 import re
+from collections.abc import Callable
 
 import audit
 import card_orders
@@ -42,15 +43,32 @@ def restore(world: World, *flags: object) -> tuple[object, ...]:
 
 @act("delete-span", "restore", weight=2)
 def undo_deletion(world: World) -> None:
-    """Of the whole ledger, or of a part. No new order falls between the backup and the mistake.
-    A raw deletion of all rows consents to the loss of whatever an earlier moment lacks."""
-    part, habits = world.random.choice(["", "", "a:bank/"]), world.operator.habits
+    """Of the whole ledger, or of a part. No new order falls between the backup and the mistake."""
+    part = world.random.choice(["", "", "a:bank/"])
     with world.crowd.only_repeating():
         moment = world.pair.backed_up()
         damage(world, "delete-span", "--prefix", PREFIX + part)
-        habits.knows_moment = not part
         world.operator.must(*restore(world, "--missing-only", "--at", moment))
-        habits.knows_moment = False
+
+
+@act("delete-span", "restore", "ledger go-back", weight=2)
+def undo_deletion_too_early(world: World) -> None:
+    """The operator first tries a moment that lacks some orders, and then the one that is named."""
+    undos: list[Callable[[object], tuple[object, ...]]] = [
+        lambda moment: restore(world, "--missing-only", "--at", moment),
+        lambda moment: going_back(world, moment)]
+    world.random.shuffle(undos)
+    early = world.pair.backed_up()
+    world.crowd.work()
+    with world.crowd.only_repeating():
+        damage(world, "delete-span", "--prefix", PREFIX)
+        world.pair.backed_up()
+        for undo in undos:
+            refused = world.operator.once(*undo(early))
+            named = re.findall(r"Choose version (\d+)", refused.text)
+            Rule.ADVICE.require(refused.code == 1 and len(named) == 1,
+                                f"orders are missing, but {refused}")
+        world.operator.must(*undos[-1](named[0]))
 
 
 @act("ledger drop", "ledger pause", "ledger resume", weight=2)

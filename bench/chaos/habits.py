@@ -61,7 +61,6 @@ class Habits:
         self.names = set(names)
         self.random = random.Random(0)
         self.directory = directory  # for everything, at both sites
-        self.knows_moment = False  # then it picks no other
         self._moments: list[int] = []
 
     def note_moment(self) -> None:
@@ -77,7 +76,7 @@ class Habits:
                  if flag in words and self.strikes(FEW_FLAGS)}
         if (flag := MOMENTS.get(name)) and flag in words:
             earlier = self._moment_before(int(words[words.index(flag) + 1]))
-            if self.strikes(ANY_MOMENT) and not self.knows_moment:
+            if self.strikes(ANY_MOMENT):
                 slips.setdefault(flag, Slip(flag, instead=str(earlier)))
         if (flag := DIRECTORIES.get(name)) and flag in words and SAME_DIRECTORY in self.names:
             slips[flag] = Slip(flag, instead=str(self.directory))
