@@ -22,6 +22,7 @@ placement_sources = files(
   'report/admin_ranges.c',
   'report/advice.c',
   'report/amend.c',
+  'report/backlog.c',
   'report/decode.c',
   'report/health.c',
   'report/health_print.c',

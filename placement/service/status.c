@@ -90,21 +90,24 @@ static uint64_t applied_on(const struct placement_range_entry *entry, uint64_t n
     return UINT64_MAX;
 }
 
-/* A follower that reported after its leader did may be ahead of what is known of the leader. */
-static uint64_t behind_leader(const struct placement_range_entry *entry, uint64_t node_id) {
-    uint64_t leader = applied_on(entry, entry->leader_node), own = applied_on(entry, node_id);
-    if (leader == UINT64_MAX || own == UINT64_MAX) return UINT64_MAX;
-    return leader > own ? leader - own : 0;
+static uint64_t behind_leader(const struct placement_view *view,
+                              const struct placement_range_entry *entry, uint64_t node_id) {
+    const uint64_t own = applied_on(entry, node_id);
+    if (own == UINT64_MAX) return UINT64_MAX;
+    if (node_id == entry->leader_node) return 0;
+    const uint64_t due = placement_view_due_index(
+        view, placement_view_range(view, entry->descriptor->range_id), node_id);
+    return due > own ? due - own : 0;
 }
 
-static void count_replica(struct placement_node_status *node,
+static void count_replica(struct placement_node_status *node, const struct placement_view *view,
                           const struct placement_range_entry *entry) {
     node->replicas++;
     if (entry->leader_node == node->node_id) node->leaders++;
     /* What was reported last says nothing about a node that may have lost its log since. */
     if (!node->alive || node->unreported) node->behind_entries = UINT64_MAX;
     if (!entry->leader_node) return;
-    uint64_t behind = behind_leader(entry, node->node_id);
+    uint64_t behind = behind_leader(view, entry, node->node_id);
     if (behind > node->behind_entries) node->behind_entries = behind;
 }
 
@@ -134,7 +137,7 @@ static void count_replicas(struct placement_node_status *nodes, uint32_t node_co
     for (uint32_t i = 0; i < entry->descriptor->replica_count; i++) {
         struct placement_node_status *node =
             placement_status_node(nodes, node_count, entry->descriptor->replicas[i].node_id);
-        if (node) count_replica(node, entry);
+        if (node) count_replica(node, view, entry);
     }
 }
 

@@ -14,6 +14,10 @@
 
 /* Pieces that one page of changes looks at. */
 #define PAGE_LOOKS_MAX 16384U
+/* A follower that keeps up has applied an entry, and reported that, so soon after its leader. */
+#define FOLLOWER_DELAY_US 250000U
+/* With this distance the marks reach back beyond the last heartbeat of any node that is in time. */
+#define MARK_DISTANCE_US 750000U
 
 void placement_view_init(struct placement_view *view, uint64_t now_us) {
     *view = (struct placement_view){.began_us = now_us};
@@ -250,6 +254,13 @@ static void merge_applied(struct placement_view *view, struct placement_view_ran
     list_push_back(&placement_view_node(view, node_id)->replicas, &replica->in_node);
 }
 
+static void add_mark(struct placement_view_range *range, struct placement_leader_mark mark) {
+    struct placement_leader_mark *marks = range->marks;
+    if (!marks[1].index || marks[0].heard_us - marks[1].heard_us >= MARK_DISTANCE_US)
+        memmove(marks + 1, marks, (PLACEMENT_LEADER_MARKS - 1) * sizeof(*marks));
+    marks[0] = mark;
+}
+
 /* Verdicts are replicated, so any replica may tell the newest. A merge may make it an older one. */
 static void merge_compared(struct placement_view_range *range,
                            const struct placement_replica_report *report) {
@@ -272,6 +283,8 @@ static void merge_report(struct placement_view *view, uint64_t node_id,
         range->newest_epoch = report->epoch;
     merge_leadership(view, range, node_id, report);
     merge_applied(view, range, node_id, report);
+    if (range->leader_node == node_id)
+        add_mark(range, (struct placement_leader_mark){report->applied_index, now_us});
     merge_compared(range, report);
     placement_partners_learn(&range->partners, report->partners, now_us);
 }
@@ -332,6 +345,19 @@ void placement_view_merge(struct placement_view *view,
 bool placement_view_holds(const struct placement_view *view, uint64_t range_id, uint64_t node_id) {
     const struct placement_view_range *range = placement_view_range(view, range_id);
     return range && replica_on(range, node_id) < range->applied_count;
+}
+
+/* If no mark is old enough, the oldest counts: what is not known must not pass for caught up. */
+uint64_t placement_view_due_index(const struct placement_view *view,
+                                  const struct placement_view_range *range, uint64_t node_id) {
+    const struct idmap_node *found = idmap_get(&view->nodes, node_id);
+    const uint64_t seen_us =
+        found ? CONTAINER_OF(found, const struct placement_view_node, by_id)->seen_us : 0;
+    uint32_t at = 0;
+    while (at + 1 < PLACEMENT_LEADER_MARKS && range->marks[at + 1].index &&
+           range->marks[at].heard_us + FOLLOWER_DELAY_US > seen_us)
+        at++;
+    return range->marks[at].index;
 }
 
 uint32_t placement_view_count_current(const struct placement_view *view,

@@ -20,6 +20,14 @@
 #include "placement/view/partners.h"
 #include "placement/view/spans.h"
 
+#define PLACEMENT_LEADER_MARKS 4U
+
+/* What a range's leader had applied, and when that was heard. */
+struct placement_leader_mark {
+    uint64_t index; /* 0: there is no mark */
+    uint64_t heard_us;
+};
+
 /* A replica that a node has reported. */
 struct placement_view_replica {
     struct list_node in_node; /* placement_view_node.replicas */
@@ -45,6 +53,7 @@ struct placement_view_range {
     struct placement_partners partners;
     struct placement_compared compared; /* the newest that a replica has reported */
     uint64_t compared_span_version;     /* of that report */
+    struct placement_leader_mark marks[PLACEMENT_LEADER_MARKS]; /* the newest first */
     uint32_t applied_count;
     struct placement_applied applied[PLACEMENT_REPLICAS_MAX];
     struct placement_view_replica replicas[PLACEMENT_REPLICAS_MAX]; /* of `applied` */
@@ -121,6 +130,10 @@ void placement_view_merge(struct placement_view *view,
                           const struct placement_heartbeat_request *request, uint64_t now_us);
 /* The node has reported a replica of the range. */
 bool placement_view_holds(const struct placement_view *view, uint64_t range_id, uint64_t node_id);
+/* The index that a follower on this node had applied at its last heartbeat, if it keeps up. Nodes
+ * report at different moments, so the leader's newest index would make every follower look late. */
+uint64_t placement_view_due_index(const struct placement_view *view,
+                                  const struct placement_view_range *range, uint64_t node_id);
 /* How many replicas of living nodes have the range's newest epoch. */
 uint32_t placement_view_count_current(const struct placement_view *view,
                                       const struct placement_view_range *range, uint64_t now_us,

@@ -132,8 +132,7 @@ class Tears(unittest.TestCase):
 
     def test_a_minority_survives(self) -> None:
         self.start(nodes=3)
-        cluster.wait_until("the survivor has both ledgers", lambda: all(
-            not node["behind_entries"] for node in self.c.status()["nodes"]))
+        self.c.admin("check")  # Every replica takes part, so the survivor has both ledgers.
         self.kill(1, 2)
         self.expect_torn(["shop", "tiny"])
 

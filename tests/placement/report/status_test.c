@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
+#include "placement/report/backlog.h"
 #include "placement/report/stalls.h"
 #include "tests/placement/harness/group.h"
 
@@ -47,6 +48,40 @@ Test(placement_status, the_status_says_how_far_behind_a_node_is) {
     cr_assert_eq(group_report(&group, 2, &caught_up, 1, false).status, STATUS_OK);
     cr_assert_eq(group_status(&group).nodes[1].behind_entries, 10, "range 1 still is");
     cr_assert_eq(group_status(&group).nodes[2].behind_entries, UINT64_MAX);
+}
+
+/* The leader applies 1,000 entries a second, and reports that half a second after node 2. */
+static uint64_t lag_after_a_second(uint64_t second, uint64_t own_index) {
+    struct placement_replica_report follows = applied_report(1, own_index, false);
+    struct placement_replica_report led = applied_report(1, (second * 1000) + 500, true);
+    group_run(&group, 500000);
+    cr_assert_eq(group_report(&group, 2, &follows, 1, true).status, STATUS_OK);
+    group_run(&group, 500000);
+    cr_assert_eq(group_report(&group, 1, &led, 1, true).status, STATUS_OK);
+    return group_status(&group).nodes[1].behind_entries;
+}
+
+Test(placement_status, a_node_that_keeps_up_under_load_is_not_behind) {
+    group_reset(&group, 3, 3, 1);
+    group_give_birth(&group, 3);
+    cr_assert_eq(lag_after_a_second(1, 1000), 500, "nothing shows yet that it keeps up");
+    for (uint64_t second = 2; second <= 8; second++)
+        cr_assert_eq(lag_after_a_second(second, second * 1000), 0);
+    cr_assert_eq(lag_after_a_second(9, 8000), 500);
+    cr_assert_eq(lag_after_a_second(10, 8000), 1500);
+    cr_assert_eq(lag_after_a_second(11, 11000), 0);
+}
+
+/* Under leaders of release 0.3.0, `--check` has only the replicas' own indexes to go by. */
+Test(placement_status, a_replica_must_apply_what_was_committed_at_the_first_look) {
+    struct placement_backlog backlog = {0};
+    cr_assert_not(placement_backlog_see(&backlog, (struct placement_backlog_replica){7, 90, 90}));
+    cr_assert_not(placement_backlog_see(&backlog, (struct placement_backlog_replica){7, 20, 10}));
+    backlog.is_second_look = true;
+    cr_assert(placement_backlog_see(&backlog, (struct placement_backlog_replica){7, 89, 89}));
+    cr_assert_not(placement_backlog_see(&backlog, (struct placement_backlog_replica){7, 150, 90}));
+    cr_assert_not(placement_backlog_see(&backlog, (struct placement_backlog_replica){8, 5, 0}));
+    placement_backlog_done(&backlog);
 }
 
 /* Of node 2 alone: what is printed of another node must not pass for it. */
