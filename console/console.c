@@ -6,6 +6,7 @@
 #include "console/data_relay.h"
 #include "console/http.h"
 #include "console/views.h"
+#include "placement/router_poll.h"
 #include "placement/state/members.h"
 
 #define FORWARD_TIMEOUT_US 2000000u
@@ -268,6 +269,10 @@ static void ask(void *ctx, const struct rpc_console_query *query, rpc_console_an
 static uint64_t hear_router(void *ctx, const struct rpc_router_report *report) {
     struct console *console = ctx;
     console_routers_hear(&console->routers, report, clock_monotonic_us(clock_system()));
+    const struct placement_router_role role = {.kind = PLACEMENT_ROUTER_STAND_ALONE,
+                                               .address = slice_from_text(report->address),
+                                               .program = slice_from_text(report->version)};
+    placement_driver_name_router(console->driver, slice_from_text(report->connection), &role);
     console_collector_hear_router(&console->collector, report);
     return placement_driver_settings(console->driver).idle_lock_timeout_ms;
 }

@@ -126,6 +126,7 @@ rpc_sources = grpc_compat_sources + files(
   'node/node_lag.c',
   'placement/console_service.c',
   'placement/gateway_report.c',
+  'placement/placement_caller.c',
   'placement/router_report.c',
   'placement/member_requests.c',
   'placement/member_service.c',

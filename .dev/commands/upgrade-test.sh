@@ -16,8 +16,8 @@ rolling  Three members of placement, three nodes and a router go from the releas
          back, in several orders. Reservations and transactions over several ranges run meanwhile,
          some through the released libflotilla, which also keeps leases and holds open if it has
          them. No client may see an error, and the data is verified.
-         Then the upgrade is finalized. If that raises the cluster version, the old binary must be
-         refused; otherwise it must still work.
+         Then the upgrade is finalized. If that raises the cluster version, old routers must be
+         named first, and the old binary refused afterwards; otherwise it must still work.
 contended
          Servers are killed and upgraded while two hot pairs of keys have transactions open, before
          and after finalizing. The released libflotilla reads them, and recovers what is left.

@@ -15,7 +15,7 @@ struct upgrade_options {
     struct common_options common;
     char *placement;
     uint64_t timeout_ms;
-    bool json, force;
+    bool json, force, allow_old_routers;
 };
 
 #define UPGRADE_OPTIONS                                                                          \
@@ -30,13 +30,17 @@ static const struct config_option finalize_options[] = {
     OPTION_OF(struct upgrade_options, "force", CONFIG_BOOL, force, "false", "", 0, 0,
               "finalize although a standby is behind; it stands still until it is upgraded",
               .flag_only = true),
+    OPTION_OF(struct upgrade_options, PLACEMENT_ALLOW_OLD_ROUTERS, CONFIG_BOOL, allow_old_routers,
+              "false", "", 0, 0, "finalize although old routers run; they may misread new data",
+              .flag_only = true),
     UPGRADE_OPTIONS,
 };
 
 static const struct config_table status_table = {
     .command = "admin upgrade status",
     .synopsis = "Prints the cluster version, the newest version that each node and placement "
-                "member supports, and whether the upgrade can be finalized.",
+                "member supports, the routers that are old, and whether the upgrade can be "
+                "finalized.",
     .examples = "  flotilla admin upgrade status\n"
                 "  flotilla admin upgrade status --json\n",
     TABLE_OPTIONS(status_options),
@@ -46,7 +50,8 @@ static const struct config_table finalize_table = {
     .command = "admin upgrade finalize",
     .synopsis = "Lets the cluster use the formats of the new binary. This cannot be undone: "
                 "afterwards no node or placement member can start with the old binary. It is "
-                "refused while one of them is old or unreachable, or a standby is not upgraded.",
+                "refused while one of them is old or unreachable, a router is old, or a standby "
+                "is not upgraded. It returns once the routers use the new version.",
     .examples = "  flotilla admin upgrade finalize\n",
     TABLE_OPTIONS(finalize_options),
 };
@@ -91,7 +96,8 @@ static void answer_from_status(struct admin_asker *asker, const cJSON *status, b
         asker->json = json_object();
         placement_upgrade_add_json(&upgrade, asker->json);
         placement_upgrade_print(&upgrade, &asker->text);
-        buf_printf(&asker->text, "the other members are listed once an upgraded member leads\n");
+        buf_printf(&asker->text,
+                   "the other members and old routers are listed once an upgraded member leads\n");
     }
     memory_free(processes);
 }
@@ -121,15 +127,42 @@ static void ask_old_leader(struct admin_asker *asker, bool finalizes) {
 
 /* ---- the commands ---- */
 
+/* Leaves the last answer in `asker`. The upgrade is final, whatever happens here. */
+static void await_routers(struct admin_asker *asker) {
+    const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_UPGRADE};
+    const uint64_t deadline_us = rpc_loop_now_us(asker->loop) + asker->timeout_us;
+    while (cJSON_IsFalse(admin_item(asker->json, "routers_know"))) {
+        if (rpc_loop_now_us(asker->loop) >= deadline_us) {
+            common_complain_text(asker->command,
+                                 "the upgrade is finalized, but the routers that are listed may "
+                                 "refuse new features until they have reached placement");
+            return;
+        }
+        rpc_loop_pause(asker->loop, RETRY_PAUSE_US);
+        cJSON *json = asker->json;
+        struct buf text = asker->text;
+        asker->json = NULL;
+        asker->text = (struct buf){0};
+        if (admin_ask(asker, &request)) {
+            cJSON_Delete(json);
+            buf_done(&text);
+        } else {
+            buf_done(&asker->text);
+            asker->json = json;
+            asker->text = text;
+        }
+    }
+}
+
 static int ask(struct admin_asker *asker, enum placement_admin_what what,
                const struct upgrade_options *options) {
-    const struct placement_admin_request request = {.what = what, .force = options->force};
-    uint64_t deadline_us = rpc_loop_now_us(asker->loop) + asker->timeout_us;
-    while (!admin_ask(asker, &request) && asker->status == STATUS_BUSY &&
-           rpc_loop_now_us(asker->loop) < deadline_us)
-        rpc_loop_pause(asker->loop, RETRY_PAUSE_US);
-    if (reason_is_released_unknown_request(slice_from_buf(&asker->text)))
-        ask_old_leader(asker, what == PLACEMENT_ADMIN_UPGRADE_FINALIZE);
+    struct placement_admin_request request = {.what = what, .force = options->force};
+    if (options->allow_old_routers) request.key = SLICE_LITERAL(PLACEMENT_ALLOW_OLD_ROUTERS);
+    const bool finalizes = what == PLACEMENT_ADMIN_UPGRADE_FINALIZE;
+    if (finalizes) asker->timeout_us += PLACEMENT_ROUTER_SILENCE_US; /* while placement listens */
+    if (!admin_ask(asker, &request) &&
+        reason_is_released_unknown_request(slice_from_buf(&asker->text)))
+        ask_old_leader(asker, finalizes);
     if (asker->status != STATUS_OK) {
         common_complain(asker->command, &asker->text);
         return CMD_FAILED;
@@ -139,6 +172,7 @@ static int ask(struct admin_asker *asker, enum placement_admin_what what,
                              "this program supports cluster version %u, but the leading member of "
                              "placement does not; to get there, upgrade the servers first",
                              CLUSTER_VERSION_NEWEST);
+    if (finalizes) await_routers(asker);
     admin_print_answer(asker, options->json);
     return CMD_OK;
 }

@@ -215,8 +215,7 @@ static void propose(const struct admin_call *call, const struct placement_comman
 
 static void finalize_upgrade(const struct admin_call *call) {
     struct placement_command command;
-    enum status status =
-        placement_driver_prepare_finalize(call->driver, call->request->force, &command);
+    enum status status = placement_driver_prepare_finalize(call->driver, call->request, &command);
     if (status == STATUS_OK)
         propose_unchecked(call, &command);
     else if (status == STATUS_EXISTS)

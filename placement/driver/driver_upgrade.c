@@ -9,6 +9,8 @@
 
 /* Members answer several heartbeats within this time, even behind a slow sync. */
 #define MEMBER_HEARD_US 1000000u
+/* A request to finalize that began to wait so long ago was given up. */
+#define GIVEN_UP_US 30000000U
 
 static const struct placement_command finalize = {.kind = PLACEMENT_FINALIZE,
                                                   .cluster_version = CLUSTER_VERSION_NEWEST};
@@ -87,6 +89,11 @@ static struct placement_upgrade survey_upgrade(struct placement_driver *driver) 
                                         .processes = processes};
     const struct placement_holds holds = placement_status_holds(&status);
     survey_standbys(&upgrade, &holds);
+    struct placement_view *view = &driver->view;
+    placement_routers_forget_silent(&view->routers, driver->now_us);
+    upgrade.router_count = view->routers.count;
+    upgrade.routers = view->routers.items;
+    upgrade.may_lack_routers = driver->now_us - view->began_us < PLACEMENT_ROUTER_SILENCE_US;
     return upgrade;
 }
 
@@ -100,18 +107,50 @@ static bool some_process_starts(const struct placement_driver *driver) {
     return driver->waiter_count > 0 || driver->membership.join_count > 0;
 }
 
-enum status placement_driver_prepare_finalize(struct placement_driver *driver, bool leaves_standby,
+static bool is_listening(const struct placement_driver *driver) {
+    const uint64_t asked_us = driver->view.routers.asked_us;
+    return asked_us && driver->now_us - asked_us < PLACEMENT_ROUTER_SILENCE_US;
+}
+
+static enum status ask_for_patience(struct placement_driver *driver) {
+    buf_printf(&driver->text, "placement listens for old routers for %u seconds; ask again",
+               PLACEMENT_ROUTER_SILENCE_US / 1000000);
+    return STATUS_BUSY;
+}
+
+/* Routers are judged by their polls after the request. So one that has just stopped does not count,
+ * and neither one that has just started nor one that has yet to find this leader is missed. */
+static enum status check_routers(struct placement_driver *driver,
+                                 const struct placement_upgrade *upgrade) {
+    uint64_t *asked_us = &driver->view.routers.asked_us;
+    if (*asked_us == 0 || driver->now_us - *asked_us >= GIVEN_UP_US) {
+        *asked_us = driver->now_us;
+        return ask_for_patience(driver);
+    }
+    *asked_us = 0;
+    return placement_upgrade_refuses_routers(upgrade, &driver->text) ? STATUS_INVALID : STATUS_OK;
+}
+
+enum status placement_driver_prepare_finalize(struct placement_driver *driver,
+                                              const struct placement_admin_request *request,
                                               struct placement_command *ret_command) {
+    const bool checks_routers =
+        !slice_equal(request->key, SLICE_LITERAL(PLACEMENT_ALLOW_OLD_ROUTERS));
+    if (checks_routers && is_listening(driver)) return ask_for_patience(driver);
     const struct placement_upgrade upgrade = survey_upgrade(driver);
     if (upgrade.cluster_version == placement_upgrade_target(&upgrade)) return STATUS_EXISTS;
     if (placement_upgrade_refuses(&upgrade, &driver->text)) return STATUS_INVALID;
-    if (upgrade.standby_behind && !leaves_standby) {
+    if (upgrade.standby_behind && !request->force) {
         placement_upgrade_explain_standby(&upgrade, &driver->text);
         return STATUS_INVALID;
     }
     if (some_process_starts(driver)) {
         buf_printf(&driver->text, "a node or a placement member is starting; ask again");
         return STATUS_BUSY;
+    }
+    if (checks_routers) {
+        const enum status status = check_routers(driver, &upgrade);
+        if (status != STATUS_OK) return status;
     }
     *ret_command = finalize;
     return STATUS_OK;

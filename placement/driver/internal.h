@@ -87,8 +87,9 @@ void placement_driver_follow_control(struct placement_driver *driver,
 void placement_answer_upgrade(struct placement_driver *driver, struct placement_answer *answer);
 /* OK: `ret_command` may be proposed. EXISTS: there is nothing to finalize. INVALID: `driver->text`
  * names the processes that are old or unheard, or a standby that is behind. BUSY: a process is
- * starting; ask again. */
-enum status placement_driver_prepare_finalize(struct placement_driver *driver, bool leaves_standby,
+ * starting, or routers are being listened for; ask again. */
+enum status placement_driver_prepare_finalize(struct placement_driver *driver,
+                                              const struct placement_admin_request *request,
                                               struct placement_command *ret_command) MUST_CHECK;
 /* Finalizes a cluster that is about to be born, unless an older program is part of it. False: the
  * birth has to wait for a later turn. */

@@ -50,6 +50,99 @@ bool placement_upgrade_refuses(const struct placement_upgrade *upgrade, struct b
     return count > 0;
 }
 
+/* ---- routers ---- */
+
+static const struct {
+    const char *name, *words;
+} router_kinds[] = {
+    [PLACEMENT_ROUTER_EMBEDDED] = {"embedded", "router inside a program"},
+    [PLACEMENT_ROUTER_STAND_ALONE] = {"stand-alone", "router"},
+    [PLACEMENT_ROUTER_OF_BACKUP] = {"backup", "backup"},
+    [PLACEMENT_ROUTER_OF_FEED] = {"feed", "feed"},
+    [PLACEMENT_ROUTER_OF_STANDBY] = {"standby", "standby's follower"},
+};
+
+/* An old router does not say what it knows. */
+static bool is_uninformed(const struct placement_upgrade *upgrade,
+                          const struct placement_router *router) {
+    return !placement_router_is_old(router) && router->known_version < upgrade->cluster_version;
+}
+
+static bool has_old_router(const struct placement_upgrade *upgrade) {
+    for (uint32_t i = 0; i < upgrade->router_count; i++)
+        if (placement_router_is_old(&upgrade->routers[i])) return true;
+    return false;
+}
+
+static bool do_routers_know(const struct placement_upgrade *upgrade) {
+    for (uint32_t i = 0; i < upgrade->router_count; i++)
+        if (is_uninformed(upgrade, &upgrade->routers[i])) return false;
+    return !upgrade->may_lack_routers;
+}
+
+static void print_detail(const char *before, const char *text, const char *after, struct buf *out) {
+    if (!text[0]) return;
+    buf_printf(out, "%s", before);
+    json_append_escaped(out, slice_from_text(text));
+    buf_printf(out, "%s", after);
+}
+
+static void print_router_name(const struct placement_router *router, struct buf *out) {
+    buf_printf(out, "%s", router_kinds[router->kind].words);
+    print_detail(" at ", router->address, "", out);
+    print_detail(" (", router->program, ")", out);
+    print_detail(" of ", router->user, "", out);
+    print_detail(", connected from ", router->connection, "", out);
+}
+
+bool placement_upgrade_refuses_routers(const struct placement_upgrade *upgrade, struct buf *out) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < upgrade->router_count; i++) {
+        if (!placement_router_is_old(&upgrade->routers[i]) || ++count > BLOCKERS_NAMED_MAX)
+            continue;
+        buf_printf(out, "%s", count > 1 ? "; " : "an old binary runs as: ");
+        print_router_name(&upgrade->routers[i], out);
+    }
+    if (count > BLOCKERS_NAMED_MAX) buf_printf(out, "; and %u more", count - BLOCKERS_NAMED_MAX);
+    if (count > 0)
+        buf_printf(out, ". The upgrade is not finalized, because an old router may misread new "
+                        "data: upgrade or stop each of these (`ss -tnp` on its host shows which "
+                        "process has a connection), or give --" PLACEMENT_ALLOW_OLD_ROUTERS);
+    return count > 0;
+}
+
+static void print_routers(const struct placement_upgrade *upgrade, struct buf *out) {
+    for (uint32_t i = 0; i < upgrade->router_count; i++) {
+        const struct placement_router *router = &upgrade->routers[i];
+        if (!placement_router_is_old(router) && !is_uninformed(upgrade, router)) continue;
+        print_router_name(router, out);
+        if (placement_router_is_old(router))
+            buf_printf(out, ": runs an old binary\n");
+        else
+            buf_printf(out, ": has not learned of version %u yet\n", upgrade->cluster_version);
+    }
+    if (upgrade->may_lack_routers)
+        buf_printf(out, "placement has a new leader, which may not have heard all routers yet\n");
+}
+
+static void add_routers(const struct placement_upgrade *upgrade, cJSON *object) {
+    json_add_bool(object, "routers_know", do_routers_know(upgrade));
+    cJSON *list = json_add_array(object, "routers");
+    for (uint32_t i = 0; i < upgrade->router_count; i++) {
+        const struct placement_router *router = &upgrade->routers[i];
+        if (!placement_router_is_old(router) && !is_uninformed(upgrade, router)) continue;
+        cJSON *item = json_add_object(list, NULL);
+        json_add_text(item, "kind", router_kinds[router->kind].name);
+        json_add_escaped_or_null(item, "address", slice_from_text(router->address));
+        json_add_escaped(item, "connection", slice_from_text(router->connection));
+        json_add_escaped_or_null(item, "user", slice_from_text(router->user));
+        json_add_escaped_or_null(item, "program", slice_from_text(router->program));
+        json_add_bool(item, "old", placement_router_is_old(router));
+    }
+}
+
+/* ---- the whole ---- */
+
 void placement_upgrade_explain_standby(const struct placement_upgrade *upgrade, struct buf *out) {
     buf_printf(out,
                "the standby, cluster %016" PRIx64 ", is not ready for version %u. Restart its "
@@ -68,7 +161,7 @@ static bool are_servers_ready(const struct placement_upgrade *upgrade) {
 }
 
 static bool is_ready(const struct placement_upgrade *upgrade) {
-    return are_servers_ready(upgrade) && !upgrade->standby_behind;
+    return are_servers_ready(upgrade) && !upgrade->standby_behind && !has_old_router(upgrade);
 }
 
 static void print_process(const struct placement_upgrade_process *process, uint32_t target,
@@ -92,6 +185,7 @@ void placement_upgrade_print(const struct placement_upgrade *upgrade, struct buf
                    upgrade->cluster_version, target);
     for (uint32_t i = 0; i < upgrade->count; i++)
         print_process(&upgrade->processes[i], target, lines);
+    print_routers(upgrade, lines);
     if (upgrade->may_have_standby)
         buf_printf(lines, "a continuous backup does not tell whether a standby is behind: restart "
                           "it with the new binary, and let it read standby/ at its target\n");
@@ -105,6 +199,9 @@ void placement_upgrade_print(const struct placement_upgrade *upgrade, struct buf
     else if (!is_finalized(upgrade) && !are_servers_ready(upgrade))
         buf_printf(lines,
                    "not ready: every node and member must run the new binary and be heard\n");
+    if (!is_finalized(upgrade) && has_old_router(upgrade))
+        buf_printf(lines, "not ready: upgrade or stop the old routers, or finalize with "
+                          "--" PLACEMENT_ALLOW_OLD_ROUTERS "\n");
 }
 
 static void add_process(const struct placement_upgrade_process *process, cJSON *list) {
@@ -132,4 +229,5 @@ void placement_upgrade_add_json(const struct placement_upgrade *upgrade, cJSON *
     cJSON *members = json_add_array(object, "members"), *nodes = json_add_array(object, "nodes");
     for (uint32_t i = 0; i < upgrade->count; i++)
         add_process(&upgrade->processes[i], upgrade->processes[i].member ? members : nodes);
+    add_routers(upgrade, object);
 }

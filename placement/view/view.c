@@ -36,6 +36,7 @@ void placement_view_done(struct placement_view *view) {
     idmap_done(&view->ranges);
     idmap_done(&view->nodes);
     placement_spans_done(&view->spans);
+    placement_routers_done(&view->routers);
     memory_free(view->entries);
     *view = (struct placement_view){0};
 }

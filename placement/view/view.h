@@ -18,6 +18,7 @@
 #include "base/containers/list.h"
 #include "placement/plan/fitness.h"
 #include "placement/view/partners.h"
+#include "placement/view/routers.h"
 #include "placement/view/spans.h"
 
 #define PLACEMENT_LEADER_MARKS 4U
@@ -101,6 +102,7 @@ struct placement_view {
     struct placement_range_entry *entries; /* of the last answer */
     uint32_t entry_cap;
     struct placement_unfit unfit; /* as last judged */
+    struct placement_routers routers;
 };
 
 void placement_view_init(struct placement_view *view, uint64_t now_us);

@@ -6,9 +6,11 @@
 #include "placement/admin.h"
 #include "placement/report/outlook.h"
 #include "placement/report/status_print.h"
+#include "placement/router_poll.h"
 #include "placement/state/members.h"
 #include "rpc/limits.h"
 #include "rpc/link/other_protocol.h"
+#include "rpc/placement/placement_caller.h"
 #include "rpc/placement/placement_messages.h"
 #include "rpc/placement/stall_messages.h"
 #include "rpc/security/admin_guard.h"
@@ -345,6 +347,8 @@ static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
     Flotilla__V1__GetRangesResponse response = FLOTILLA__V1__GET_RANGES_RESPONSE__INIT;
     enum status status = placement_driver_ranges(service->driver, now_us(service), &query, &map);
     struct slice text = status ? placement_driver_not_leader_text(service->driver) : SLICE_EMPTY;
+    if (status == STATUS_OK && query.range_id == PLACEMENT_POLL_RANGE_ID)
+        placement_driver_hear_poll(service->driver, placement_caller_of(call, arena), &query);
     if (status == STATUS_BUSY) text = SLICE_LITERAL(PLACEMENT_PLAINTEXT_WAIT);
     if (status == STATUS_INVALID)
         text = SLICE_LITERAL("that range has only rows of leases and holds, which release 0.2.0 "
@@ -527,6 +531,8 @@ static void serve_control(void *ctx, struct rpc_call *call, struct slice bytes) 
     struct admin_record record;
     if (!admin_guard_admit_control(rpc_server_policy(service->server), call, &request, &record))
         return;
+    placement_driver_name_job(service->driver,
+                              placement_caller_of(call, &service->arena).connection, &request);
     struct admin_call *late = MEMORY_NEW(struct admin_call);
     *late = (struct admin_call){service->driver, call, record};
     const struct placement_request_id id = placement_request_id_from_proto(message->id);

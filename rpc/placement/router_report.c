@@ -9,8 +9,8 @@
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 #include "rpc/node/client_writes.h"
+#include "rpc/placement/placement_caller.h"
 #include "rpc/placement/placement_client_internal.h"
-#include "rpc/security/tls/loopback.h"
 
 #define METHOD PLACEMENT_METHOD("ReportRouter")
 #define PAUSE_US 1000000u
@@ -173,17 +173,6 @@ static bool read_client_writes(struct rpc_call *call, struct arena *arena, struc
     return status == STATUS_OK;
 }
 
-static const char *peer_host_of(const struct rpc_call *call, struct arena *arena) {
-    struct buf peer = {0};
-    struct buf host = {0};
-    rpc_call_address(call, &peer);
-    rpc_peer_host(buf_text(&peer), &host);
-    const char *text = arena_copy_text(arena, slice_from_buf(&host));
-    buf_done(&peer);
-    buf_done(&host);
-    return text;
-}
-
 static void serve(void *ctx, struct rpc_call *call, struct slice bytes) {
     const struct rpc_router_listener *listener = ctx;
     struct arena arena;
@@ -195,7 +184,8 @@ static void serve(void *ctx, struct rpc_call *call, struct slice bytes) {
     if (request && read_client_writes(call, &arena, rpc_slice_from_bytes(request->client_writes),
                                       &report.client_writes)) {
         Flotilla__V1__ReportRouterResponse response = FLOTILLA__V1__REPORT_ROUTER_RESPONSE__INIT;
-        report.peer_host = peer_host_of(call, &arena);
+        report.peer_host = placement_host_of(call, &arena);
+        report.connection = placement_connection_of(call, &arena);
         response.idle_lock_timeout_ms = listener->hear(listener->ctx, &report);
         rpc_call_reply_message(call, &response.base);
     }

@@ -51,6 +51,7 @@ void rpc_router_reporter_stop(struct rpc_router_reporter *reporter);
 struct rpc_router_report {
     const char *host, *address, *version; /* any bytes; valid during the callback */
     const char *peer_host;                /* from which the report has come; empty: not known */
+    const char *connection;               /* that host with its port; likewise */
     bool serves, insecure;
     uint64_t uptime_ms, streams;
     uint64_t memory_bytes;                  /* resident; 0: not known */

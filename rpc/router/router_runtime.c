@@ -1,7 +1,12 @@
 #include "rpc/router/router_runtime_internal.h"
 
+#include <errno.h>
+#include <inttypes.h>
+#include <unistd.h>
+
 #include "base/log.h"
 #include "base/memory.h"
+#include "placement/router_poll.h"
 #include "router/metrics.h"
 #include "router/once/once.h"
 #include "router/record_gc.h"
@@ -208,27 +213,49 @@ static void ask_members_later(struct router_runtime *runtime) {
                     rpc_loop_now_us(runtime->loop) + MEMBERS_PAUSE_US);
 }
 
+/* A node serves a feature only once its store knows of it too. */
+static uint32_t known_version(const struct router_runtime *runtime) {
+    return runtime->node_id ? runtime->store_version : router_cluster_version(runtime->router);
+}
+
+void router_runtime_tell_version(struct router_runtime *runtime) {
+    if (!runtime->is_polling && known_version(runtime) != runtime->told_version)
+        rpc_timer_start(runtime->loop, &runtime->members_timer, rpc_loop_now_us(runtime->loop));
+}
+
 static void members_came(void *ctx, enum status status, struct slice text,
                          const struct placement_client_map *map) {
     struct router_runtime *runtime = ctx;
+    runtime->is_polling = false;
     if (status == STATUS_OK && map->cluster_id == runtime->cluster_id) hear_cluster(runtime, map);
     ask_members_later(runtime); /* the client has learned from the answer */
+    router_runtime_tell_version(runtime);
 }
 
-/* A router whose map is good has no reason to talk to placement, and would miss that its members
- * or the cluster version change or that a node is unfit, and lose its leases on plaintext. So it
- * asks for a range that does not exist, which any version of placement answers. A node's heartbeats
- * bring all but the leases, and the addresses of all nodes would be too much for each node to fetch
- * every second. */
+/* A router whose map is good has no other reason to talk to placement, and would miss that its
+ * members or the cluster version change or that a node is unfit, and lose its leases on plaintext.
+ * The addresses of all nodes would be too much for each node to fetch every second. */
 static void members_timer_fired(struct rpc_timer *timer) {
     struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, members_timer);
-    const struct placement_ranges_query nothing = {.range_id = UINT64_MAX,
-                                                   .without_nodes = !runtime->owns_placement};
-    if (runtime->mapped &&
-        (runtime->owns_placement || router_has(runtime->router, FEATURE_PLAINTEXT_REPORTS)))
-        placement_client_ranges(runtime->placement, &nothing, members_came, runtime);
-    else
+    if (!runtime->mapped) {
         ask_members_later(runtime);
+        return;
+    }
+    struct buf program = {0};
+    if (runtime->node_id)
+        buf_printf(&program, "node %" PRIu64, runtime->node_id);
+    else
+        buf_printf(&program, "%s, pid %d", program_invocation_short_name, (int)getpid());
+    runtime->told_version = known_version(runtime);
+    struct placement_ranges_query poll =
+        placement_poll_query((struct placement_poll){.newest_version = CLUSTER_VERSION_NEWEST,
+                                                     .known_version = runtime->told_version,
+                                                     .program = slice_from_buf(&program)});
+    poll.without_nodes =
+        !runtime->owns_placement && router_has(runtime->router, FEATURE_PLAINTEXT_REPORTS);
+    runtime->is_polling = true;
+    placement_client_ranges(runtime->placement, &poll, members_came, runtime);
+    buf_done(&program);
 }
 
 enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtime_config *config,

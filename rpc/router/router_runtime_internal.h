@@ -23,7 +23,9 @@ struct router_runtime {
     uint64_t cluster_id;          /* of that map */
     struct rpc_timer first_timer; /* asks for the first map again */
     uint64_t first_pause_us;
-    struct rpc_timer members_timer; /* asks placement, only to hear who its members are */
+    struct rpc_timer members_timer; /* for the next poll (placement/router_poll.h) */
+    bool is_polling;                /* the answer to one is due */
+    uint32_t told_version;          /* the cluster version in the last one */
     struct buf failure;             /* why the last request for the map failed; empty: it did not */
     bool denied;                    /* that failure was placement's refusal of this user */
     /* Everything that the router knows is at least as new as this version of the map. 0: none. */
@@ -34,6 +36,8 @@ struct router_runtime {
     struct rpc_timer scan_timer; /* for their requests that have to wait */
     /* ---- beside a store ---- */
     struct range_store *store;
+    uint64_t node_id;
+    uint32_t store_version;         /* the cluster version that the store has learned */
     struct rpc_timer version_timer; /* until the store has the newest cluster version */
     struct range_orphan_sweep sweep;
     struct rpc_timer sweep_timer;
@@ -51,5 +55,8 @@ struct router_runtime {
 
 /* Asks again and again until there is one. */
 void router_runtime_ask_first_map(struct router_runtime *runtime);
+
+/* Polls at once if the process has learned of a new cluster version: `finalize` waits for that. */
+void router_runtime_tell_version(struct router_runtime *runtime);
 
 #endif

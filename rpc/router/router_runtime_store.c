@@ -102,8 +102,10 @@ static void start_expirer(struct router_runtime *runtime) {
 
 static void follow_version(struct rpc_timer *timer) {
     struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, version_timer);
-    router_set_cluster_version(runtime->router, range_store_version(runtime->store));
-    if (router_cluster_version(runtime->router) < CLUSTER_VERSION_NEWEST)
+    runtime->store_version = range_store_version(runtime->store);
+    router_set_cluster_version(runtime->router, runtime->store_version);
+    router_runtime_tell_version(runtime);
+    if (runtime->store_version < CLUSTER_VERSION_NEWEST)
         rpc_timer_start(runtime->loop, timer, rpc_loop_now_us(runtime->loop) + VERSION_PAUSE_US);
 }
 
@@ -113,6 +115,7 @@ void router_runtime_use_store(struct router_runtime *runtime, uint64_t node_id,
     router_set_near_node(runtime->router, node_id);
     router_runtime_ask_first_map(runtime);
     runtime->store = store;
+    runtime->node_id = node_id;
     runtime->version_timer.fire = follow_version;
     follow_version(&runtime->version_timer);
 }

@@ -75,7 +75,8 @@ def pair(options: Any) -> Iterator[str]:
     with contextlib.ExitStack() as stack:
         sites = Pair(stack, options.release)
         upgrade(sites.west)
-        finalize(sites.west)
+        finalize(sites.west, refusal="standby's follower")
+        finalize(sites.west, "--allow-old-routers")
         sites.expect_refusal()
         restart(sites.follower)
         finalize(sites.east)

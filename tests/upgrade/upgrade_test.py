@@ -33,6 +33,7 @@ CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5, "3931f12e": 6, "72be4605": 7, 
                     "1651f303": 9}
 LEASES_VERSION = 5
 ELECTION_TIMEOUT_VERSION = 5  # placement has had that flag since
+POLLS_VERSION = 5  # placement has heard of every router since
 PATIENCE_S = 120
 NEW = cluster.BIN
 
@@ -194,6 +195,15 @@ class Rolling:
     def wait_upgrade(self, what, condition):
         return wait_until(what, lambda: condition(self.upgrade_status()), PATIENCE_S, 0.2)
 
+    def has_new_servers(self, status):
+        if not self.raises_version:
+            return status["finalized"]
+        libraries = {"embedded"} if self.version >= POLLS_VERSION else set()
+        return (not status["finalized"] and status["ready"] == (not libraries) and
+                {router["kind"] for router in status["routers"]} == libraries and
+                all(server["heard"] and server["newest_version"] == newest_version()
+                    for server in status["members"] + status["nodes"]))
+
     def wait_back(self, process):
         c = self.c
         if process in c.members:
@@ -247,8 +257,7 @@ class Rolling:
         yield "an old member leads after a new one has registered a new node"
 
         self.roll(c.members[1:], NEW)
-        state = "ready" if self.raises_version else "finalized"
-        self.wait_upgrade(f"the upgrade is {state}", lambda status: status[state])
+        self.wait_upgrade("only the released libraries are old", self.has_new_servers)
         self.split_and_compare()
         yield "all are new, and nothing finalizes by itself"
 
@@ -304,8 +313,20 @@ class Rolling:
         yield "finalize names a member that is unheard or old"
 
         finalize = ["admin", "upgrade", "finalize", "--placement", c.placement_address]
+        if self.version >= POLLS_VERSION:
+            self.restart(c.router, self.old)
+            named = f"router at {c.router_address}"
+            wait_until("the router is named", lambda: named in self.refusal(), PATIENCE_S)
+            self.restart(c.router, NEW)
+            self.wait_upgrade("only the released libraries are old", self.has_new_servers)
+            wait_until("the libraries are named", lambda:
+                       self.refusal().count("router inside a program") >= 2, PATIENCE_S)
+            finalize.append("--allow-old-routers")
+            yield "finalize names an old router, and those of the released library"
+
         wait_until("finalize succeeds", lambda: run(finalize)[0] == 0, PATIENCE_S, 0.2)
         status = c.admin("upgrade", "finalize", "--timeout-ms", 30000)
+        assert status["routers_know"], status
         assert status["finalized"] and status["cluster_version"] == newest_version(), status
         self.load.wait_progress()
         self.split_and_compare()
@@ -400,7 +421,8 @@ class Contended:
         self.crash(c.nodes[0], NEW, client=self.old)
         yield "all go forward, and a node goes back, with transactions open"
 
-        finalize = ["admin", "upgrade", "finalize", "--placement", c.placement_address]
+        finalize = ["admin", "upgrade", "finalize", "--allow-old-routers",  # those of the readers
+                    "--placement", c.placement_address]
         with self.increments():
             wait_until("finalize succeeds", lambda: run(finalize)[0] == 0, PATIENCE_S, 0.2)
         wait_until("keys are handed over and writes merged", self.takes_new_paths, PATIENCE_S)

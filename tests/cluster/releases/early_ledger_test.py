@@ -2,7 +2,7 @@
 """A ledger needs cluster version 8, and says so until the upgrade is finalized. So do the console's
 views of data, and erasures."""
 
-# Takes about 5 s.
+# Takes about 9 s.
 
 import sys
 import unittest

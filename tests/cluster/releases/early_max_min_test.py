@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Release 0.3.0 cannot read max and min, so they are refused until its upgrade is finalized."""
 
-# Takes about 5 s.
+# Takes about 9 s.
 
 import sys
 import unittest

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Before cluster version 10 only a lone put has a ttl. Its repeat is a replay afterwards too."""
 
-# Takes about 8 s.
+# Takes about 12 s.
 
 import sys
 import unittest

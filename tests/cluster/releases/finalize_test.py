@@ -2,7 +2,7 @@
 """A new cluster is final, and `flotilla admin upgrade` is guarded and audited. Upgrades themselves
 need a release to come from: tests/upgrade/ has those."""
 
-# Takes about 3 s.
+# Takes about 5 s.
 
 import json
 import pathlib

@@ -2,7 +2,7 @@
 """A new node stores reserved keys short from its birth, and an upgraded one from its first restart
 after the finalization. Nodes of both kinds work together."""
 
-# Takes about 6 s.
+# Takes about 10 s.
 # Only in CI: it needs several seconds of processor time.
 
 import re

@@ -1,6 +1,10 @@
 /* Until an upgrade is finalized, placement replicates nothing that release 747247ff cannot read or
  * would raise the cluster version by. */
+#include <stdio.h>
+
 #include "base/prng.h"
+#include "placement/report/upgrade.h"
+#include "placement/router_poll.h"
 #include "placement/service/service.h"
 #include "tests/placement/harness/calls.h"
 
@@ -58,8 +62,11 @@ static void roll(void) {
     cr_assert_eq(start(1, NEW), STATUS_OK);
 }
 
+/* With the consent, so that nothing waits for routers. */
 static void begin_finalize(struct result *result) {
-    call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_UPGRADE_FINALIZE}, result);
+    call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_UPGRADE_FINALIZE,
+                                                .key = TEXT(PLACEMENT_ALLOW_OLD_ROUTERS)},
+               result);
 }
 
 static void expect_refusal(const char *words) {
@@ -201,6 +208,112 @@ Test(placement_upgrade, a_node_of_a_later_release_waits_for_placement) {
         cr_assert_eq(start(id, NEW + 1), STATUS_OK);
     cr_assert_eq(version_told_to(1), NEW);
     expect_refusal("placement member 1 at member:1 runs an old binary");
+}
+
+/* ---- routers ---- */
+
+#define ROUTER "10.0.1.1:50001"
+
+static const struct placement_poll released_poll;
+static const struct placement_poll early_poll = {.newest_version = NEW, .known_version = OLD};
+static const struct placement_poll informed_poll = {.newest_version = NEW, .known_version = NEW};
+
+static void poll_from(const char *connection, struct placement_poll poll) {
+    const struct placement_ranges_query query = placement_poll_query(poll);
+    struct placement_range_map map;
+    cr_assert_eq(placement_driver_ranges(driver, group.now_us, &query, &map), STATUS_OK);
+    placement_driver_hear_poll(
+        driver, (struct placement_caller){.connection = slice_from_text(connection)}, &query);
+}
+
+/* `poll` NULL: the router is silent. */
+static void pass_a_second(const struct placement_poll *poll) {
+    group_run(&group, 1000000);
+    for (uint64_t id = 1; id <= 3; id++)
+        version_told_to(id);
+    if (poll) poll_from(ROUTER, *poll);
+}
+
+/* As the command does, without the consent. */
+static struct result finalize_beside(const struct placement_poll *poll) {
+    const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_UPGRADE_FINALIZE};
+    struct result result;
+    for (int seconds = 0; seconds < 3; seconds++) {
+        call_admin(request, &result);
+        cr_assert_eq(settled(&result), STATUS_BUSY, "%s", result.text);
+        pass_a_second(poll);
+    }
+    call_admin(request, &result);
+    cr_assert_neq(settled(&result), STATUS_BUSY);
+    return result;
+}
+
+static void expect_in_status(const char *words) {
+    struct result result;
+    call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_UPGRADE}, &result);
+    cr_assert(strstr(result.text, words), "%s", result.text);
+}
+
+Test(placement_upgrade, an_old_router_is_named_until_it_stops) {
+    roll();
+    poll_from(ROUTER, released_poll);
+    placement_driver_name_router(driver, TEXT(ROUTER),
+                                 &(struct placement_router_role){PLACEMENT_ROUTER_STAND_ALONE,
+                                                                 TEXT("db1:7000"),
+                                                                 TEXT("0.6.0\n")});
+    expect_in_status("\"ready\":false");
+    expect_in_status("{\"kind\":\"stand-alone\",\"address\":\"db1:7000\"");
+    const struct result refused = finalize_beside(&released_poll);
+    cr_assert_eq(refused.status, STATUS_INVALID);
+    cr_assert(strstr(refused.text, "router at db1:7000 (0.6.0\\x0a), connected from " ROUTER), "%s",
+              refused.text);
+    cr_assert_eq(version_told_to(1), OLD);
+    cr_assert_eq(finalize_beside(NULL).status, STATUS_OK);
+    expect_in_status("\"routers\":[]");
+}
+
+Test(placement_upgrade, a_new_leader_listens_for_old_routers) {
+    roll();
+    transfer_lead_to(follower(0));
+    driver = group_wait_leader(&group)->driver;
+    pass_a_second(NULL);
+    expect_in_status("\"routers_know\":false,\"routers\":[]");
+    cr_assert_eq(finalize_beside(&released_poll).status, STATUS_INVALID);
+}
+
+Test(placement_upgrade, the_consent_passes_an_old_router) {
+    struct result result;
+    roll();
+    cr_assert_eq(finalize_beside(&released_poll).status, STATUS_INVALID);
+    begin_finalize(&result);
+    cr_assert_eq(settled(&result), STATUS_OK);
+    expect_in_status("\"routers_know\":true,\"routers\":[{\"kind\":\"embedded\"");
+}
+
+Test(placement_upgrade, a_router_is_awaited_until_it_knows_the_version_or_is_silent) {
+    roll();
+    cr_assert_eq(finalize_beside(&early_poll).status, STATUS_OK);
+    expect_in_status("\"routers_know\":false,\"routers\":[{");
+    poll_from(ROUTER, informed_poll);
+    expect_in_status("\"routers_know\":true,\"routers\":[]");
+    poll_from(ROUTER, early_poll);
+    for (int seconds = 0; seconds < 3; seconds++) {
+        expect_in_status("\"routers_know\":false");
+        pass_a_second(NULL);
+    }
+    expect_in_status("\"routers_know\":true");
+}
+
+Test(placement_upgrade, many_routers_hide_no_old_one) {
+    char connection[32];
+    roll();
+    for (uint32_t i = 0; i < 2 * PLACEMENT_ROUTERS_MAX; i++) {
+        (void)snprintf(connection, sizeof(connection), "10.0.2.1:%u", i);
+        poll_from(connection, early_poll);
+    }
+    poll_from(ROUTER, released_poll);
+    cr_assert_eq(driver->view.routers.count, PLACEMENT_ROUTERS_MAX);
+    expect_in_status(ROUTER);
 }
 
 Test(placement_upgrade, any_announcement_is_read_back) {
