@@ -530,7 +530,7 @@ static enum status back_up(const struct placement_options *options, struct buf *
     stop_deadline_start("placement");
     enum status status =
         security_apply_client(&options->common.security, &placement_table, options, error);
-    if (status) return status;
+    if (status) return status == STATUS_BUSY ? STATUS_INVALID : status; /* nothing restarts this */
     return placement_backup_save(options->placement[0] ? options->placement
                                                        : options->daemon.listen,
                                  options->backup, options->json, error);

@@ -81,6 +81,7 @@ class ExitCodes(unittest.TestCase):
         for service in self.servers() + self.jobs(self.c.path("unused")):
             self.expect(MAY_PASS, "expired", *service, *certs)
         self.expect(MISTAKE, "expired", "backup", "run", "--to", self.c.path("unused"), *certs)
+        self.expect(MISTAKE, "expired", "placement", "--backup", self.c.path("unused"), *certs)
 
         self.c.cert("create-ca", ca="other")
         other = pathlib.Path(self.c.issue("other", "router", ca="other"), "ca.crt")
