@@ -85,7 +85,7 @@ def packages_by_soname() -> dict[str, str]:
 
 def patches(command: str) -> Facts:
     """Asks the scripts that apply the patches."""
-    script = f'root=$0; . "$root/.dev/sources.sh"; . "$root/.dev/production.sh"; {command}'
+    script = f'. "$0/dev"; {command}'
     files = map(pathlib.Path, output_of("bash", "-ec", script, ROOT).splitlines())
     sums = sorted(f"{sha256(file.read_bytes())}  {file.relative_to(ROOT)}"
                   for file in files if file.is_file())
