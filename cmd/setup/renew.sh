@@ -31,8 +31,9 @@ ff77822d690081257858d06b1b20f65ec303d6778076ceebff060596ee677b07 start.sh
 ed483c97c000b340efc12310dde726cdb94f0a7d179b98e50192dc3bed855f90 start.sh
 '
 
-# On a host, a unit has the program's path.
+# On a host, a unit has the program's path. Another path than that of TEXT is an edit.
 is_released() {
+    grep -qF "$(sed -n 's,^\(ExecStart=[^ ]* \).*,\1,p' "$work/next")" "$file" || return
     sum=$(sed 's,^ExecStart=[^ ]*,ExecStart=/usr/bin/flotilla,' "$file" | sha256sum)
     echo "$released" | grep -qxF "${sum%% *} ${file##*/}"
 }

@@ -58,12 +58,19 @@ renew() { # file in $units, text, the text that a release up to 0.6.0 would have
 }
 
 with_program() { # unit's file
-    sed "s,^ExecStart=/usr/bin/flotilla,ExecStart=$program," "$1"
+    sed "s,^ExecStart=/usr/bin/flotilla,ExecStart=${started:-/usr/bin/flotilla}," "$1"
 }
 
+# A unit in /etc hides the package's. It may be left from the archive, and keeps its program.
 install_unit() { # kind
-    unit=flotilla-$1@.service former=
-    [ -n "$program" ] || return 0
+    unit=flotilla-$1@.service started=$program former=
+    [ ! -f "$units/flotilla-$1@main.service" ] ||
+        echo "Keeping $units/flotilla-$1@main.service, which hides $unit and all its updates. Move your changes into a drop-in, and delete it."
+    if [ -z "$program" ]; then
+        [ -f "$units/$unit" ] || return 0
+        started=$(sed -n 's,^ExecStart=\(/[A-Za-z0-9/._+~-]*\) .*,\1,p' "$units/$unit" | tail -n 1)
+        echo "$units/$unit hides the package's unit. Delete it unless you need it."
+    fi
     text=$(with_program "$unit")
     [ ! -e ".originals/$unit.old" ] || former=$(with_program ".originals/$unit.old")
     renew "$unit" "$text" "$former"
@@ -82,13 +89,15 @@ install_server() { # kind
 require_volume() { # kind, directory
     absent=$({
         findmnt --fstab --list -n -o TARGET || true
+        grep -sh '^Where=' "$units"/*.mount | cut -d = -f 2-
         grep -sh '^ExecStartPre=.*--mountpoint' "$units/flotilla-$1@main.service.d"/*.conf |
             sed 's/.* "\(.*\)"$/\1/'
-    } | while read -r volume; do
+    } | grep ^/ | while read -r volume; do
+        volume=$(readlink -m "$volume")
         case $(readlink -m "$2")/ in "$volume"/*) mountpoint -q "$volume" || echo "$volume" ;; esac
     done | head -n 1)
     [ -z "$absent" ] ||
-        fail "mount $absent, which holds $2, and run this again. If it is gone for good, take it out of /etc/fstab and $units/flotilla-$1@main.service.d"
+        fail "mount $absent, which holds $2, and run this again. If it is gone for good, take it out of /etc/fstab or delete its mount unit, and delete directory.conf in $units/flotilla-$1@main.service.d"
 }
 
 # ReadWritePaths= below a mount point would keep the volume in the unit after it is unmounted, so it
@@ -120,6 +129,7 @@ let_unit_write() { # kind
         [ -d "$directory" ] || fail "$directory is missing: mount or create it, and run this again"
         text=$(describe_directory "$directory")
     elif ! grep -qE '^(to|from): s3://' "/etc/flotilla/$1-main.yaml"; then
+        echo "Not writing $units/$drop_in, because /etc/flotilla/$1-main.yaml names no directory without quotes. If it has one, take them away, and run this again."
         return 0
     fi
     renew "$drop_in" "$text" "$(released_drop_in "$units/$drop_in")"
@@ -176,6 +186,10 @@ become_standby() {
         put_aside standby
 }
 
+require_merged() {
+    [ -z "$unmerged" ] || fail "some edits could not be merged: settle the files named above, and run this again"
+}
+
 update_units() {
     [ -e /etc/flotilla/node-main.yaml ] || fail "no server is installed here: leave out --update"
     systemd-sysusers - <flotilla.sysusers
@@ -189,7 +203,7 @@ update_units() {
         case $kind in backup | standby) let_unit_write "$kind" ;; esac
     done
     systemctl daemon-reload
-    [ -z "$unmerged" ] || fail "some edits could not be merged: settle the files named above, and run this again"
+    require_merged
     echo "The units are up to date, and nothing was restarted. You can delete this host's copy of the folder."
 }
 
@@ -218,4 +232,5 @@ systemctl daemon-reload
 # A server is ready only when other hosts have started, so nothing waits here.
 systemctl enable --now --no-block "$@"
 echo "Starting $*. The log: journalctl -u 'flotilla-*'"
+require_merged
 echo "The keys are now in /etc/flotilla, so you can delete this host's copy of the folder."

@@ -199,6 +199,9 @@ class Steps(unittest.TestCase):
 
         self.check_losing_the_first_member(three, environment)
         self.check_updating(three[0])
+        self.check_an_absent_volume(three[0])
+        self.check_what_an_update_cannot_reach(three[0])
+        self.check_a_unit_that_hides_the_package_s(three[1])
         self.check_starting_again(fourth)
 
     def check_updating(self, host):
@@ -227,6 +230,42 @@ class Steps(unittest.TestCase):
         write(options, "to: s3://a/b\n")
         run("ssh", host.name, "sh", f"host-{host.name}/start.sh", "--update")
         self.assertFalse(drop_in.exists())
+
+    def check_an_absent_volume(self, host):
+        """However the volume is declared, its bare mount point is not given to the backup."""
+        bare = host.root / "var/volume"
+        bare.mkdir()
+        (host.root / "var/link").symlink_to("volume")
+        write(host.root / "etc/flotilla/backup-main.yaml", "to: /var/volume/prod\n")
+        for name, text in (("fstab", "/dev/b /var/volume/ ext4 nofail 0 0\n"),
+                           ("fstab", "/dev/b /var/link ext4 nofail 0 0\n"),
+                           ("systemd/system/var-volume.mount", "[Mount]\nWhere=/var/volume\n")):
+            write(host.root / "etc" / name, text)
+            self.assertIn("mount /var/volume,", host.run(
+                "sh", "-c", f"! sh ~/host-{host.name}/start.sh 2>&1"))
+            self.assertEqual(list(bare.iterdir()), [])
+            (host.root / "etc" / name).unlink()
+
+    def check_what_an_update_cannot_reach(self, host):
+        units, start = host.root / "etc/systemd/system", f"sh ~/host-{host.name}/start.sh"
+        write(host.root / "etc/flotilla/backup-main.yaml", 'to: "/var/quoted"\n')
+        write(units / "flotilla-node@main.service", "[Unit]\n")
+        self.assertRegex(host.run("sh", "-c", f"{start} --update"),
+                         r"node@main.service, which hides.*\n.*directory.conf, because")
+        write(host.root / "etc/flotilla/backup-main.yaml", f"to: {BACKUP}\n")
+        write(units / "flotilla-backup@main.service.d/directory.conf", "# mine\n")
+        self.assertIn("settle the files", host.run("sh", "-c", f"! {start} 2>&1"))
+
+    def check_a_unit_that_hides_the_package_s(self, host):
+        """The archive of 0.6.0 has left it."""
+        unit = host.root / "etc/systemd/system/flotilla-placement@.service"
+        released, current = (
+            path.read_text().replace("=/usr/bin/flotilla", "=/usr/local/bin/flotilla") for path in
+            (pathlib.Path(__file__).with_name("placement_unit_of_0.6.0.txt"), DEBIAN / unit.name))
+        write(unit, released)
+        run("ssh", host.name, "sh", f"host-{host.name}/start.sh", "--update")
+        self.assertEqual(unit.read_text(), current)
+        self.assertFalse(unit.with_name("flotilla-node@.service").exists())
 
     def check_adding_the_backup_s_user_later(self, environment):
         """check.sh does not add it, and the script gives it the rights of the first start."""

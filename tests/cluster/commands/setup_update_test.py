@@ -88,6 +88,11 @@ class Update(unittest.TestCase):
         self.set_up("--update")
         self.assertEqual(self.unit.read_text(), edited(CURRENT))
 
+    def test_another_program_is_an_edit_too(self):
+        mine = RELEASED.replace("=/usr/bin/flotilla", "=/opt/pinned/flotilla")
+        self.make_old(mine)
+        self.check_left_to_the_operator(mine)
+
     def test_a_conflict_is_left_to_the_operator(self):
         mine, earlier = (CURRENT.replace("PrivateTmp=yes", f"PrivateTmp={v}") for v in ("no", "1"))
         self.make_old(mine, earlier)
