@@ -74,6 +74,7 @@ static void adopt_hold(struct agent_keeper *keeper, const struct history_hold *h
     keeper->generation = hold->generation;
     keeper->held_ts = hold->ts;
     keeper->lifetime_ms = hold->lifetime_ms;
+    if (keeper->acquired_ts) return;
     if (!keeper->start_ts)
         keeper->start_ts = keeper->shared_ts ? keeper->shared_ts : keeper->facts.now_ts;
     if (!keeper->full_ts) keeper->full_ts = keeper->start_ts;
@@ -155,12 +156,35 @@ static enum agent_step check_hold(struct agent_keeper *keeper, const struct hist
     return AGENT_PLACEMENT;
 }
 
+/* Rule 7. */
+static bool needs_copies(const struct agent_keeper *keeper) {
+    const struct backup_agent_config *config = &state_of(keeper)->config;
+    return (config->continuous || config->keeps_history) &&
+           feature_is_on(FEATURE_RESTORED_PLACEMENT, keeper->facts.cluster_version);
+}
+
+static enum agent_step ask_again(struct agent_keeper *keeper) {
+    keeper->call_at_us = state_of(keeper)->now_us + state_of(keeper)->config.retry_us;
+    return keeper->step;
+}
+
+static enum agent_step survey_again(struct agent_keeper *keeper, uint64_t now_ts) {
+    keeper->owner = now_ts;
+    keeper->generation = keeper->acquired_ts = 0;
+    return AGENT_SURVEY;
+}
+
 static enum agent_step take_hold(struct agent_keeper *keeper, const struct control_reply *reply) {
     ASSERT(reply->hold_count == 1);
     if (keeper->step == AGENT_ACQUIRE && keeper->shared_ts &&
         reply->holds[0].ts > keeper->shared_ts)
         return AGENT_FACTS;
+    if (keeper->step == AGENT_CONFIRM && reply->awaits_copies) return ask_again(keeper);
+    const bool confirms =
+        keeper->step == AGENT_ACQUIRE && !keeper->shared_ts && needs_copies(keeper);
+    keeper->acquired_ts = confirms ? reply->facts.now_ts : 0;
     adopt_hold(keeper, &reply->holds[0]);
+    if (confirms) return AGENT_CONFIRM;
     if (keeper->step == AGENT_MOVE) return shorten_if_due(keeper, &reply->holds[0]);
     return keeper->step == AGENT_REGAIN ? AGENT_MOVE : AGENT_IDLE;
 }
@@ -199,7 +223,7 @@ static enum agent_step after_success(struct agent_keeper *keeper,
         keeper->digest = reply->digest;
         return is_census_due(keeper) ? AGENT_CENSUS : AGENT_ANNOUNCE;
     case AGENT_ANNOUNCE:
-        return AGENT_APPEND;
+        return reply->awaits_copies && needs_copies(keeper) ? ask_again(keeper) : AGENT_APPEND;
     case AGENT_STAMP:
         keeper->stamp_ts = reply->facts.now_ts;
         return AGENT_IDLE;
@@ -224,8 +248,11 @@ static enum agent_step after_refusal(struct agent_keeper *keeper,
     if ((lost || taken) && step == AGENT_MOVE && keeper->shared_ts &&
         state_of(keeper)->report.moment_ts)
         return AGENT_IDLE; /* another agent has ended the hold, or begun the next backup */
-    if (taken && (step == AGENT_ANNOUNCE || step == AGENT_MOVE)) return AGENT_PROBE;
-    if (lost && (step == AGENT_ANNOUNCE || step == AGENT_MOVE)) return AGENT_CHECK; /* says why */
+    if (step == AGENT_CONFIRM && control_has_forgotten(reply, keeper->acquired_ts))
+        return survey_again(keeper, reply->facts.now_ts);
+    const bool moves = step == AGENT_CONFIRM || step == AGENT_ANNOUNCE || step == AGENT_MOVE;
+    if (taken && moves) return AGENT_PROBE;
+    if (lost && moves) return AGENT_CHECK; /* says why */
     if ((lost || taken) && step == AGENT_MARK_BREAK) return end_at_break(keeper, false);
     if ((lost || taken) && step == AGENT_RELEASE)
         keeper->wants_release = false;
@@ -285,7 +312,8 @@ static void call_placement(struct agent_keeper *keeper) {
         [AGENT_PLACEMENT] = CONTROL_BACKUP, [AGENT_ANNOUNCE] = CONTROL_MOVE,
         [AGENT_MOVE] = CONTROL_MOVE,        [AGENT_REGAIN] = CONTROL_ACQUIRE,
         [AGENT_STAMP] = CONTROL_FACTS,      [AGENT_RELEASE] = CONTROL_RELEASE,
-        [AGENT_DATE_BREAK] = CONTROL_FACTS, [AGENT_MARK_BREAK] = CONTROL_RELEASE};
+        [AGENT_DATE_BREAK] = CONTROL_FACTS, [AGENT_MARK_BREAK] = CONTROL_RELEASE,
+        [AGENT_CONFIRM] = CONTROL_MOVE};
     struct backup_control *control = state_of(keeper)->config.control;
     struct control_request request = {
         .op = ops[keeper->step], .hold = hold_of(keeper), .digest = keeper->digest};
@@ -357,6 +385,8 @@ static void on_manifest(void *ctx, enum status status, const char *error) {
     }
     if (keeper->step == AGENT_CLAIM)
         keeper->step = after_claim(keeper);
+    else if (keeper->step == AGENT_PROBE && keeper->acquired_ts)
+        keeper->step = survey_again(keeper, keeper->facts.now_ts);
     else if (keeper->step == AGENT_PROBE)
         keeper->step = keeper->generation ? AGENT_REGAIN : AGENT_ACQUIRE;
     else

@@ -1,6 +1,6 @@
 /* Keeps the archive and the history hold in step, by one call at a time.
  *
- *   start        FACTS, CLAIM, SURVEY, perhaps PROBE, ACQUIRE
+ *   start        FACTS, CLAIM, SURVEY, perhaps PROBE, ACQUIRE, and CONFIRM if the hold will stay
  *   a manifest   CHECK, PLACEMENT, during an upgrade CENSUS, ANNOUNCE, APPEND, MOVE
  *   hold taken   PROBE, REGAIN, and the manifest from its beginning
  *   waiting      LOOK, for the manifests of agents that share the claim
@@ -17,7 +17,10 @@
  * manifest before it takes the hold again. Batches that were not listed by then are dropped.
  * 5. Agents that share a copy have one claim, one `start_ts`, and that timestamp as the owner of
  * the hold. To the archive and to placement, they are one agent.
- * 6. Each of them stores placement's backup only once: an addition might follow another's. */
+ * 6. Each of them stores placement's backup only once: an addition might follow another's.
+ * 7. A restored placement learns the hold from the nodes. So a hold that outlasts its run counts
+ *    only once they know it, and a manifest only once their copies cover its note. Until CONFIRM
+ *    ends, the run relies on nothing, and surveys again if placement has forgotten the hold. */
 #ifndef FLOTILLA_BACKUP_AGENT_KEEPER_H
 #define FLOTILLA_BACKUP_AGENT_KEEPER_H
 
@@ -30,6 +33,7 @@ enum agent_step {
     AGENT_CLAIM,
     AGENT_SURVEY,
     AGENT_ACQUIRE,
+    AGENT_CONFIRM,
     AGENT_IDLE,
     AGENT_CHECK,
     AGENT_PLACEMENT,
@@ -73,6 +77,7 @@ struct agent_keeper {
     struct control_facts facts; /* of the last reply */
     struct buf name;            /* these five are of the hold */
     uint64_t owner, generation, lifetime_ms;
+    uint64_t acquired_ts; /* while the hold is not confirmed; else 0 */
     bool released;        /* by an agent that shares it */
     uint64_t shared_ts;   /* of the last claim */
     uint64_t moment_ts;   /* the catalog's newest */

@@ -190,7 +190,9 @@ struct control_reply {
         uint64_t origin_id;
         uint64_t successor; /* ROLE: the cluster that has replaced this one; 0: none is known */
         uint64_t others_left_out; /* LIST: 1 if a tenant's list lacks the holds of others */
-        uint64_t awaits_copies;   /* MOVE: 1 while a restored placement would not know this feed */
+        uint64_t awaits_copies;   /* MOVE: 1 while a restored placement would not know this hold */
+        /* MOVE, NOT_FOUND: no hold was dropped after this timestamp; 0: that is not known. */
+        uint64_t dropped_ts;
     };
     struct slice backup; /* BACKUP; empty: the digest is the same */
     bool has_role;
@@ -203,6 +205,12 @@ typedef void control_done_fn(void *ctx, const struct control_reply *reply);
 static inline bool control_may_pass(enum status status) {
     return status == STATUS_UNAVAILABLE || status == STATUS_TIMEOUT || status == STATUS_BUSY ||
            status == STATUS_NOT_LEADER || status == STATUS_SHUTDOWN;
+}
+
+/* Of the refusal of a MOVE: a restored placement never heard of the hold, and nobody dropped it. */
+static inline bool control_has_forgotten(const struct control_reply *reply, uint64_t acquired_ts) {
+    return reply->status == STATUS_NOT_FOUND && reply->dropped_ts > 0 &&
+           reply->dropped_ts < acquired_ts;
 }
 
 /* A backup of placement followed by its additions is a backup too (placement/state/backup.h). */

@@ -114,6 +114,8 @@
     X(FREE_GUARDS, 10, "guards on versions that cost no work")                             \
     X(SPAN_QUESTIONS, 10, "questions about spans and the current version")                 \
     X(EXPIRING_KEYS, 10, "puts and inserts with a ttl")                                    \
+    X(COPIED_BACKUPS, 10, "copies of the holds of single backups at nodes")                \
+    X(PREFIX_RECORDS, 10, "records of unfinished restores of a prefix")                    \
     X(SCOPED_TRANSACTIONS, 10, "scopes of transactions")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,

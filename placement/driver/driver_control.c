@@ -10,6 +10,7 @@
 #include "placement/state/backup.h"
 #include "placement/state/configuration.h"
 #include "placement/state/policy.h"
+#include "placement/state/role_copy.h"
 #include "placement/state/roles.h"
 
 /* By so much the lost oracle may have been ahead of both its last backup and this clock. The time
@@ -24,6 +25,7 @@ struct control_call {
     struct placement_control control;
     struct buf text, backup;
     struct history_hold own[HISTORY_HOLDS_OF_TENANT_MAX]; /* of a tenant's list */
+    bool ends_silence; /* of a backup, whose copies at the nodes are then too old */
     struct control_reply reply;
     control_done_fn *done;
     void *ctx;
@@ -189,6 +191,10 @@ static void hold_changed(void *ctx, const struct placement_admin_reply *outcome)
     const struct placement_state *state = &call->driver->state;
     if (call->control.request.op == CONTROL_ACQUIRE && state->history.origin_shift)
         call->reply.origin_id = state->cluster_id ^ state->history.origin_shift;
+    if (call->ends_silence) placement_driver_outdate_copies(call->driver);
+    if (call->control.request.op == CONTROL_MOVE && outcome->status == STATUS_NOT_FOUND &&
+        feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version))
+        call->reply.dropped_ts = max_u64(state->stamps.drop, 1);
     if (call->control.request.op == CONTROL_MOVE && call->reply.holds)
         call->reply.awaits_copies = placement_driver_awaits_copies(call->driver, call->reply.holds);
     answer_take(call, outcome->status);
@@ -228,6 +234,10 @@ static void change_hold(struct control_call *call) {
         status = STATUS_INVALID;
     }
     if (status == STATUS_OK) status = check_feed_at_demoted(call);
+    const struct history_hold *hold =
+        placement_history_find(&driver->state.history, asked->hold.name);
+    call->ends_silence = hold && asked->op == CONTROL_MOVE && asked->hold.note.len > 0 &&
+                         placement_role_copy_may_lag(hold, call->control.now_ts);
     placement_history_limit_ended_scan(&call->control);
     placement_driver_allow_for_copies(driver, &call->control.request.hold);
     if (status != STATUS_OK ||

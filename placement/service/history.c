@@ -9,8 +9,6 @@
 #define YOUNG_SCAN_DIVISOR 16U /* of the retention; the rest is for slow pages */
 #define QUICK_HEARTBEAT_MS 100u
 #define STANDBY_HEARTBEAT_MS 250U /* a promotion waits for one */
-/* A node's copy of the role stands for so many of its heartbeats, rounded up to a step. */
-#define ROLE_COPY_HEARTBEATS 3U
 #define ROLE_COPY_STEP_MS 2000U
 #define ROLE_COPY_AHEAD_MS                                                 \
     10000U /* a restore's usual margin covers an oracle that is less ahead \
@@ -60,7 +58,7 @@ static uint64_t pause_ms_max(const struct placement_history *history,
 static struct slice role_copy(struct placement_driver *driver) {
     const uint64_t now_ms = placement_driver_timestamp_ms(driver);
     const bool is_ahead = now_ms > clock_wall_ms(driver->clock) + ROLE_COPY_AHEAD_MS;
-    const uint64_t until_ms = now_ms + (ROLE_COPY_HEARTBEATS * driver->config.node_heartbeat_ms);
+    const uint64_t until_ms = now_ms + placement_driver_copy_life_ms(driver);
     const uint64_t rounded_ms = until_ms - (until_ms % ROLE_COPY_STEP_MS) + ROLE_COPY_STEP_MS;
     const uint64_t until_ts = rounded_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS;
     struct buf bytes = {0};
@@ -70,13 +68,13 @@ static struct slice role_copy(struct placement_driver *driver) {
     return copy;
 }
 
-/* A node's next heartbeat stands for its receipt of a copy. A new feed waits for that. */
-static void note_copied_feeds(const struct placement_history *history,
-                              struct placement_view_node *node,
+/* A node's next heartbeat stands for its receipt of a copy. A new hold waits for that. */
+static void note_copied_holds(const struct placement_state *state, struct placement_view_node *node,
                               struct placement_heartbeat_reply *reply) {
+    const struct placement_history *history = &state->history;
     node->copied_generation = node->sent_generation;
     for (uint32_t i = 0; i < history->hold_count; i++)
-        if (history->holds[i].kind == HISTORY_HOLD_FEED)
+        if (placement_role_copy_takes(&history->holds[i], state->range_version))
             node->sent_generation = max_u64(node->sent_generation, history->holds[i].generation);
     if (node->copied_generation < node->sent_generation)
         reply->next_heartbeat_ms = PLACEMENT_EAGER_HEARTBEAT_MS;
@@ -105,7 +103,7 @@ void placement_driver_tell_history(struct placement_driver *driver,
     if (feature_is_on(FEATURE_ROLE_COPIES, driver->state.range_version))
         reply->role_copy = role_copy(driver);
     if (feature_is_on(FEATURE_RESTORED_PLACEMENT, driver->state.range_version))
-        note_copied_feeds(history, node, reply);
+        note_copied_holds(&driver->state, node, reply);
     reply->next_heartbeat_ms = (uint32_t)min_u64(
         reply->next_heartbeat_ms, pause_ms_max(history, request, settings.retention_ms));
 }

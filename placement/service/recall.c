@@ -5,6 +5,8 @@
 #include "placement/service/service.h"
 #include "placement/state/role_copy.h"
 
+#define ROLE_COPY_HEARTBEATS 3U
+
 /* Only a restore skips the ids of nodes (state/backup.h). */
 static bool was_restored(const struct placement_state *state) {
     return feature_is_on(FEATURE_ROLE_COPIES, state->range_version) &&
@@ -76,14 +78,28 @@ uint64_t placement_driver_node_with_newer_role(struct placement_driver *driver) 
     return 0;
 }
 
+uint64_t placement_driver_copy_life_ms(const struct placement_driver *driver) {
+    return ROLE_COPY_HEARTBEATS * driver->config.node_heartbeat_ms;
+}
+
+void placement_driver_outdate_copies(struct placement_driver *driver) {
+    for (uint32_t i = 0; i < driver->state.node_count; i++) {
+        const uint64_t node_id = driver->state.nodes[i].node_id;
+        if (!placement_view_beats(&driver->view, node_id)) continue;
+        struct placement_view_node *node = placement_view_node(&driver->view, node_id);
+        node->sent_generation = node->copied_generation = 0;
+    }
+}
+
 static bool needs_copies(const struct placement_driver *driver, const struct history_hold *hold) {
-    return hold->kind == HISTORY_HOLD_FEED &&
+    return placement_role_copy_takes(hold, driver->state.range_version) &&
            feature_is_on(FEATURE_RESTORED_PLACEMENT, driver->state.range_version);
 }
 
 void placement_driver_allow_for_copies(const struct placement_driver *driver,
                                        struct history_hold *asked) {
-    if (!needs_copies(driver, asked) || asked->lifetime_ms == 0) return;
+    if (asked->kind != HISTORY_HOLD_FEED || !needs_copies(driver, asked) || !asked->lifetime_ms)
+        return;
     /* A node that has died is awaited until it counts as down. One heartbeat takes the copy to the
      * others, and another is left for the feed's first mark. */
     const uint64_t least_ms = driver->config.silence_ms + (2 * driver->config.node_heartbeat_ms);
@@ -94,6 +110,7 @@ bool placement_driver_awaits_copies(struct placement_driver *driver,
                                     const struct history_hold *hold) {
     const struct placement_state *state = &driver->state;
     if (!needs_copies(driver, hold)) return false;
+    const bool is_of_feed = hold->kind == HISTORY_HOLD_FEED;
     uint32_t live = 0;
     uint32_t copies = 0;
     for (uint32_t i = 0; i < state->node_count; i++) {
@@ -103,8 +120,12 @@ bool placement_driver_awaits_copies(struct placement_driver *driver,
                                   driver->config.silence_ms * 1000))
             continue;
         live++;
-        copies +=
-            placement_view_node(&driver->view, node_id)->copied_generation >= hold->generation;
+        /* A backup's copy covers only the manifests of the next few heartbeats. */
+        if (is_of_feed || placement_view_alive(&driver->view, node_id, driver->now_us,
+                                               placement_driver_copy_life_ms(driver) * 1000))
+            copies +=
+                placement_view_node(&driver->view, node_id)->copied_generation >= hold->generation;
     }
-    return 2 * copies <= live;
+    /* When all nodes are down, a backup still lists what it has read. */
+    return 2 * copies <= live && (is_of_feed || live > 0);
 }

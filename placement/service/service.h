@@ -124,7 +124,11 @@ bool placement_driver_recall(struct placement_driver *driver,
 void placement_driver_follow_recall(struct placement_driver *driver, struct slice role_copy);
 /* A live node that has heard a later phase than placement has; 0: there is none. */
 uint64_t placement_driver_node_with_newer_role(struct placement_driver *driver);
-/* Whether this is the hold of a feed, and most live nodes have yet to get a copy of it. */
+/* A node's copy of the role stands for so long, or up to a step longer. */
+uint64_t placement_driver_copy_life_ms(const struct placement_driver *driver);
+/* From now on, only the copies count that the nodes have yet to get. */
+void placement_driver_outdate_copies(struct placement_driver *driver);
+/* Whether most live nodes have yet to get a copy of this hold of a feed or backup. */
 bool placement_driver_awaits_copies(struct placement_driver *driver,
                                     const struct history_hold *hold);
 /* For the leader, before it proposes. A new feed cannot advance until the nodes have those copies,

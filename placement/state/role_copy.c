@@ -8,6 +8,7 @@
 #define VERSION 1U
 #define VERSION_WITH_REOPENINGS 2U
 #define WITH_FEEDS 0x80U /* added to either version */
+#define RANKS 4U         /* of rank_of */
 #define TS_OF_MS(ms) ((uint64_t)(ms) << MVCC_TS_COUNTER_BITS)
 /* An agent that has announced no manifest for so long is taken to have stopped. */
 #define AGENT_SILENCE_TS TS_OF_MS(120000)
@@ -17,16 +18,30 @@
 
 /* ---- bytes ---- */
 
+static bool is_of_backup(const struct history_hold *hold) {
+    return hold->kind != HISTORY_HOLD_FEED && !history_hold_is_of_scan(hold);
+}
+
 /* A backup's note is above the timestamps of all its manifests (backup/agent/keeper.h). */
 static uint64_t noted_ts(const struct history_hold *hold) {
     return backup_note_decode(hold->note).ts;
+}
+
+/* The agent's last sign of life. A hold's owner is the time of its start. */
+static uint64_t heard_ts(const struct history_hold *hold, uint64_t now_ts) {
+    return max_u64(noted_ts(hold), hold->owner <= now_ts ? hold->owner : 0);
+}
+
+bool placement_role_copy_may_lag(const struct history_hold *hold, uint64_t now_ts) {
+    return is_of_backup(hold) && heard_ts(hold, now_ts) + (AGENT_SILENCE_TS / 2) < now_ts;
 }
 
 /* A running agent announces further manifests before the node hears again. Without them in the
  * note, it would take the restored cluster for one that was set back, and copy all keys anew. */
 static void encode_hold(struct buf *out, struct history_hold hold, uint64_t until_ts) {
     struct buf note = {0};
-    if (hold.state == HISTORY_HOLD_ACTIVE && noted_ts(&hold) + AGENT_SILENCE_TS > until_ts) {
+    if (hold.state == HISTORY_HOLD_ACTIVE &&
+        heard_ts(&hold, until_ts) + AGENT_SILENCE_TS > until_ts) {
         struct backup_note raised = backup_note_decode(hold.note);
         raised.ts = max_u64(raised.ts, until_ts);
         backup_note_encode(&note, &raised);
@@ -36,16 +51,30 @@ static void encode_hold(struct buf *out, struct history_hold hold, uint64_t unti
     buf_done(&note);
 }
 
-/* Returns their number. Those that have ended get the room that the others leave. */
-static uint32_t choose_holds(const struct placement_history *history,
+bool placement_role_copy_takes(const struct history_hold *hold, uint32_t cluster_version) {
+    if (hold->kind == HISTORY_HOLD_FEED)
+        return feature_is_on(FEATURE_RESTORED_PLACEMENT, cluster_version);
+    return hold->kind == HISTORY_HOLD_CONTINUOUS_BACKUP ||
+           (is_of_backup(hold) && feature_is_on(FEATURE_COPIED_BACKUPS, cluster_version));
+}
+
+/* Continuous backups come before single ones, and active holds before those that have ended. */
+static uint32_t rank_of(const struct history_hold *hold) {
+    return (hold->kind == HISTORY_HOLD_BACKUP ? 2 : 0) + (hold->state != HISTORY_HOLD_ACTIVE);
+}
+
+/* Returns their number. */
+static uint32_t choose_holds(const struct placement_state *state,
                              const struct history_hold *chosen[PLACEMENT_ROLE_COPY_HOLDS_MAX]) {
+    const struct placement_history *history = &state->history;
     uint32_t count = 0;
-    for (uint32_t pass = 0; pass < 2; pass++) {
+    for (uint32_t rank = 0; rank < RANKS; rank++) {
         for (uint32_t i = 0; i < history->hold_count && count < PLACEMENT_ROLE_COPY_HOLDS_MAX;
              i++) {
             const struct history_hold *hold = &history->holds[i];
-            const bool is_due = (hold->state == HISTORY_HOLD_ACTIVE) == (pass == 0);
-            if (hold->kind == HISTORY_HOLD_CONTINUOUS_BACKUP && is_due) chosen[count++] = hold;
+            if (is_of_backup(hold) && rank_of(hold) == rank &&
+                placement_role_copy_takes(hold, state->range_version))
+                chosen[count++] = hold;
         }
     }
     return count;
@@ -79,7 +108,7 @@ void placement_role_copy_encode(struct buf *out, const struct placement_state *s
     const struct placement_history *history = &state->history;
     const bool with_feeds = feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version);
     const struct history_hold *holds[PLACEMENT_ROLE_COPY_HOLDS_MAX];
-    const uint32_t hold_count = choose_holds(history, holds);
+    const uint32_t hold_count = choose_holds(state, holds);
     struct role_record role = history->role;
     role.beats = 0;
     role.begun_ts = role.moment_ts;
@@ -155,8 +184,7 @@ bool placement_role_copy_decode(struct slice bytes, struct placement_role_copy *
     if (format & WITH_FEEDS) decode_settings_and_feeds(&in, &copy);
     while (!in.failed && decoder_left(&in) > 0 && copy.hold_count < PLACEMENT_ROLE_COPY_HOLDS_MAX) {
         struct history_hold *hold = &copy.holds[copy.hold_count++];
-        if (!history_hold_decode(&in, hold) || hold->kind != HISTORY_HOLD_CONTINUOUS_BACKUP)
-            return false;
+        if (!history_hold_decode(&in, hold) || !hold->kind || !is_of_backup(hold)) return false;
     }
     if (!decoder_finished(&in) || !is_sound(&copy)) return false;
     *ret_copy = copy;
@@ -203,12 +231,35 @@ static bool is_newer(const struct history_hold *copied, const struct history_hol
     return noted_ts(copied) > noted_ts(own);
 }
 
+static bool has_backup(const struct placement_role_copy *copy, struct slice name) {
+    for (uint32_t i = 0; i < copy->hold_count; i++)
+        if (slice_equal(copy->holds[i].name, name)) return true;
+    return false;
+}
+
+/* A copy that knows of a later drop has all backups that began before it and are left. */
+static void adopt_drops(struct placement_state *state, const struct placement_role_copy *copy) {
+    struct placement_history *history = &state->history;
+    if (copy->stamps.drop <= state->stamps.drop ||
+        copy->hold_count == PLACEMENT_ROLE_COPY_HOLDS_MAX)
+        return;
+    for (uint32_t i = history->hold_count; i-- > 0;) {
+        struct history_hold *hold = &history->holds[i];
+        if (is_of_backup(hold) && hold->owner < copy->stamps.drop && !has_backup(copy, hold->name))
+            placement_history_erase(history, hold);
+    }
+}
+
+/* A copy from before the last drop may have the hold that was dropped. */
 static void adopt_holds(struct placement_state *state, const struct placement_role_copy *copy) {
+    const bool heeds_drops = feature_is_on(FEATURE_COPIED_BACKUPS, state->range_version);
+    if (heeds_drops) adopt_drops(state, copy);
     for (uint32_t i = 0; i < copy->hold_count; i++) {
         struct history_hold hold = copy->holds[i];
         hold.moved_ts = state->timestamp_bound;
-        if (is_newer(&hold, placement_history_find(&state->history, hold.name)))
-            placement_history_adopt(&state->history, &hold);
+        const struct history_hold *own = placement_history_find(&state->history, hold.name);
+        if (heeds_drops && !own && copy->stamps.drop < state->stamps.drop) continue;
+        if (is_newer(&hold, own)) placement_history_adopt(&state->history, &hold);
     }
 }
 

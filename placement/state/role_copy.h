@@ -1,11 +1,12 @@
 /* The copy of the cluster's role that each node keeps, from cluster version 8 on. A backup of
  * placement may be older than the last switch or promotion, and than the hold of the continuous
  * backup. So a node brings its copy when it registers, and the newer one wins. From cluster
- * version 9 on, the same goes for feeds, and for the settings by which nodes discard data.
+ * version 9 on, the same goes for feeds, and for the settings by which nodes discard data. From
+ * version 10 on, it goes for single backups too.
  *
  *   phase (base/control/role.h) ‖ version u8 (1, or 2 with reopenings; plus 128 with feeds) ‖
  *   restore id, permitted ts, origin shift, ahead ts: varints ‖
- *   role record ‖ reopenings ‖ feeds ‖ the holds of continuous backups (base/control/control.c)
+ *   role record ‖ reopenings ‖ feeds ‖ the holds of backups (base/control/control.c)
  *
  *   feeds = stamps (stamps.h) ‖ the value of each stamped setting as bytes ‖
  *           the holds of all feeds, together as bytes
@@ -33,6 +34,10 @@ struct placement_role_copy {
     struct slice feeds;
 };
 
+/* Whether copies have holds of this kind. They have PLACEMENT_ROLE_COPY_HOLDS_MAX of backups. */
+bool placement_role_copy_takes(const struct history_hold *hold, uint32_t cluster_version);
+/* Whether this backup has been silent for so long that copies may not cover its next manifest. */
+bool placement_role_copy_may_lag(const struct history_hold *hold, uint64_t now_ts);
 /* The copy is to stand for the state until `until_ts`, a few heartbeats from now. */
 void placement_role_copy_encode(struct buf *out, const struct placement_state *state,
                                 uint64_t until_ts, uint64_t ahead_ts);

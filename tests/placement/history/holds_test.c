@@ -1,6 +1,7 @@
 /* No node is ever permitted to forget what a granted hold keeps, and no hold keeps it for ever. */
 #include <stdio.h>
 
+#include "base/control/backup_note.h"
 #include "placement/state/backup.h"
 #include "tests/placement/history/fixture.h"
 
@@ -109,6 +110,31 @@ Test(placement_holds, only_moving_keeps_a_hold_from_expiring) {
     cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed("stuck")), STATUS_COMPACTED, "it must not skip");
     stuck.ts = now_ts();
     cr_assert_eq(on_hold(CONTROL_MOVE, acquire(stuck)), STATUS_OK);
+}
+
+static bool awaits_copies_of_manifest(struct history_hold hold) {
+    struct buf note = {0};
+    backup_note_encode(&note, &(struct backup_note){.ts = now_ts()});
+    hold.note = slice_from_buf(&note);
+    cr_assert_eq(on_hold(CONTROL_MOVE, hold), STATUS_OK);
+    buf_done(&note);
+    return reply.awaits_copies;
+}
+
+Test(placement_holds, a_backup_waits_for_copies_when_it_is_new_and_after_a_long_silence) {
+    commit_command(
+        (struct placement_command){.kind = PLACEMENT_FINALIZE,
+                                   .cluster_version = feature_version(FEATURE_RESTORED_PLACEMENT)});
+    beat_for_ms(1000);
+    const struct history_hold hold = acquire((struct history_hold){
+        .name = TEXT("backup/1"), .kind = HISTORY_HOLD_CONTINUOUS_BACKUP, .owner = now_ts()});
+    cr_assert(awaits_copies_of_manifest(hold));
+    beat_for_ms(1000);
+    cr_assert_not(awaits_copies_of_manifest(hold));
+    beat_for_ms(61000);
+    cr_assert(awaits_copies_of_manifest(hold));
+    beat_for_ms(1000);
+    cr_assert_not(awaits_copies_of_manifest(hold));
 }
 
 Test(placement_holds, a_new_feed_outlives_its_wait_for_nodes_that_have_just_died) {

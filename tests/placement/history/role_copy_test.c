@@ -155,6 +155,28 @@ Test(placement_role_copy, a_feed_gets_its_latest_position_and_a_dropped_one_stay
     cr_assert_null(adopt_feed(30, CLUSTER_VERSION_NEWEST));
 }
 
+/* Whichever of the two nodes registers first. */
+Test(placement_role_copy, a_dropped_backup_stays_dropped) {
+    struct history_hold hold = {.name = TEXT("backup/1"),
+                                .kind = HISTORY_HOLD_BACKUP,
+                                .owner = 8,
+                                .ts = 8,
+                                .generation = 3};
+    const struct placement_state stale = {
+        .range_version = CLUSTER_VERSION_NEWEST,
+        .history = {.permitted_ts = 5, .holds = &hold, .hold_count = 1}};
+    struct placement_state fresh = {.range_version = CLUSTER_VERSION_NEWEST, .stamps.drop = 7};
+    state.range_version = CLUSTER_VERSION_NEWEST;
+    adopt_state(&stale);
+    adopt_state(&fresh);
+    cr_assert_eq(state.history.hold_count, 1, "it began after that drop");
+    fresh.stamps.drop = 9;
+    adopt_state(&fresh);
+    cr_assert_eq(state.history.hold_count, 0);
+    adopt_state(&stale);
+    cr_assert_eq(state.history.hold_count, 0);
+}
+
 /* Without its name, its next run would begin at the present. */
 Test(placement_role_copy, a_feed_whose_history_is_gone_has_expired) {
     state.history.permitted_ts = 25;
