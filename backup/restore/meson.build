@@ -15,4 +15,5 @@ backup_sources += files(
   'splits.c',
   'spread.c',
   'state.c',
+  'unfinished.c',
 )

@@ -18,12 +18,14 @@ struct backup_prefix {
     struct backup_restoring *state;
     struct backup_layers *layers;
     struct backup_sender *sender;
+    struct backup_unfinished *unfinished;
     struct backup_merge *merge; /* NULL: all is sent */
     struct buf key, batch;
     uint32_t batch_keys;
     struct backup_history history;
     struct backup_ledgers ledgers;
     bool has_other_rows; /* than those of ledgers */
+    bool has_looked_again;
 };
 
 /* An increment covers all keys, so it says little about the prefix. */
@@ -53,12 +55,14 @@ static void demand_emptiness(struct backup_prefix *prefix) {
 }
 
 struct backup_prefix *backup_prefix_new(struct backup_layers *layers,
-                                        struct backup_sender *sender) {
+                                        struct backup_unfinished *unfinished) {
+    struct backup_sender *sender = unfinished->sender;
     const struct backup_restore_config *config = &sender->state->config;
     struct backup_prefix *prefix = MEMORY_NEW(struct backup_prefix);
     *prefix = (struct backup_prefix){.state = sender->state,
                                      .layers = layers,
                                      .sender = sender,
+                                     .unfinished = unfinished,
                                      .merge = backup_layers_read(layers, config->prefix),
                                      .history.sender = sender,
                                      .ledgers = {sender->state, layers}};
@@ -82,6 +86,7 @@ static void send_batch(struct backup_prefix *prefix) {
     const struct backup_send write = {.op = keeps ? ROUTER_GET : ROUTER_WRITE,
                                       .rows = slice_from_buf(&prefix->batch)};
     if (prefix->batch_keys > 0) backup_sender_add(prefix->sender, &write);
+    backup_unfinished_renew(prefix->unfinished);
     buf_clear(&prefix->batch);
     prefix->batch_keys = 0;
 }
@@ -120,7 +125,7 @@ static void take_row(struct backup_prefix *prefix, struct range_export_row row) 
     }
     if (ledger_of_key(row.key, &(struct slice){0})) return;
     state->report.leased_keys += has_lease(&row);
-    if (has_lease(&row) && state->config.existing == BACKUP_EXISTING_KEEP) {
+    if (has_lease(&row) && state->config.existing == BACKUP_EXISTING_KEEP && !state->fills_own) {
         state->report.expected_bytes -= row.key.len + row.value.len;
         return;
     }
@@ -168,6 +173,16 @@ static bool has_only_marker(const struct backup_prefix *prefix) {
            prefix->key.len == sizeof(ACCESS_LEDGER_PREFIX) + name.len;
 }
 
+/* The record will say that the destination was empty, and the rehearsal may have been long. */
+static bool record_moment(struct backup_prefix *prefix) {
+    const struct backup_restoring *state = prefix->state;
+    if (state->record.key.len > 0 && state->config.existing == BACKUP_EXISTING_REFUSE &&
+        !prefix->has_looked_again)
+        demand_emptiness(prefix);
+    prefix->has_looked_again = true;
+    return prefix->sender->count == 0 && backup_unfinished_store(prefix->unfinished);
+}
+
 /* Between the two readings. False: not yet. */
 static bool begin_writing(struct backup_prefix *prefix) {
     struct backup_restoring *state = prefix->state;
@@ -177,6 +192,7 @@ static bool begin_writing(struct backup_prefix *prefix) {
         fail_as_empty(prefix);
         return false;
     }
+    if (prefix->has_other_rows && !record_moment(prefix)) return false;
     state->report.begun = true;
     if (prefix->has_other_rows)
         prefix->merge = backup_layers_read(prefix->layers, state->config.prefix);
@@ -200,7 +216,8 @@ bool backup_prefix_poll(struct backup_prefix *prefix) {
     }
     if (prefix->merge || prefix->sender->count > 0) return false;
     if (prefix->state->report.begun)
-        return backup_ledgers_poll(&prefix->ledgers, LEDGER_STAGE_OPEN);
+        return backup_ledgers_poll(&prefix->ledgers, LEDGER_STAGE_OPEN) &&
+               backup_unfinished_delete(prefix->unfinished);
     backup_restoring_wait(prefix->state, prefix->state->now_us, SLICE_EMPTY);
     return false;
 }

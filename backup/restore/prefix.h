@@ -7,9 +7,10 @@
 #define FLOTILLA_BACKUP_RESTORE_PREFIX_H
 
 #include "backup/restore/layers.h"
-#include "backup/restore/sender.h"
+#include "backup/restore/unfinished.h"
 
-struct backup_prefix *backup_prefix_new(struct backup_layers *layers, struct backup_sender *sender);
+struct backup_prefix *backup_prefix_new(struct backup_layers *layers,
+                                        struct backup_unfinished *unfinished);
 void backup_prefix_free(struct backup_prefix *prefix);
 bool backup_prefix_poll(struct backup_prefix *prefix); /* true: all keys are written */
 

@@ -66,6 +66,7 @@ struct backup_restore {
     struct backup_spread spread;
     struct backup_fill *fill;
     struct backup_prefix *prefix;
+    struct backup_unfinished unfinished;
 };
 
 static const struct backup_catalog *catalog_of(const struct backup_restore *restore) {
@@ -121,7 +122,11 @@ static uint64_t lowest_restorable(const struct backup_restore *restore, struct b
 
 static enum step step_open(struct backup_restore *restore) {
     struct backup_restoring *state = &restore->state;
-    if (!backup_call_open(&restore->call)) return OPEN;
+    if (!state->config.only_recalls && !backup_call_open(&restore->call)) return OPEN;
+    if (state->config.prefix.len > 0 && catalog_of(restore)->last_manifest > 0 &&
+        !backup_unfinished_recall(&restore->unfinished))
+        return OPEN;
+    if (state->config.only_recalls) return OVER;
     uint64_t newest_ts = backup_catalog_newest_moment(catalog_of(restore));
     state->report.at_ts =
         state->config.at.last_ts ? lowest_restorable(restore, state->config.at) : newest_ts;
@@ -133,6 +138,10 @@ static enum step step_open(struct backup_restore *restore) {
         backup_restoring_fail(state, STATUS_CORRUPTION,
                               "%s, and the intact manifests give no moment; put back a good copy",
                               damage);
+    else if (state->report.continued_ts && state->report.uncovered)
+        backup_restoring_fail(state, STATUS_NOT_FOUND,
+                              "the backup no longer covers the moment of the unfinished restore "
+                              "into this prefix; add --abandon to give that up");
     else if (damage && state->report.uncovered)
         backup_restoring_fail(state, STATUS_NOT_FOUND,
                               "%s, and the intact manifests do not cover that moment", damage);
@@ -224,6 +233,7 @@ static void plan_again(struct backup_restore *restore) {
     restore->fill = NULL;
     restore->resumes |= state->report.begun;
     state->report = (struct backup_restore_report){.at_ts = state->report.at_ts,
+                                                   .continued_ts = state->report.continued_ts,
                                                    .begun = state->report.begun,
                                                    .checked = &restore->check.found,
                                                    .error = ""};
@@ -390,7 +400,8 @@ static enum step step_finish(struct backup_restore *restore) {
 }
 
 static enum step step_write(struct backup_restore *restore) {
-    if (!restore->prefix) restore->prefix = backup_prefix_new(&restore->layers, &restore->sender);
+    if (!restore->prefix)
+        restore->prefix = backup_prefix_new(&restore->layers, &restore->unfinished);
     return backup_prefix_poll(restore->prefix) ? OVER : WRITE;
 }
 
@@ -457,6 +468,7 @@ struct backup_restore *backup_restore_new(const struct backup_restore_config *co
     restore->check = (struct backup_plan_check){config->prefix, slice_from_buf(&state->prefix_end)};
     backup_layers_init(&restore->layers, state);
     backup_sender_init(&restore->sender, state);
+    restore->unfinished.sender = &restore->sender;
     return restore;
 }
 

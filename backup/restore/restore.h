@@ -52,6 +52,11 @@ struct backup_restore_config {
     struct slice prefix, into;
     bool is_of_tuple; /* the prefix is one of tuples (base/prefix.h) */
     enum backup_existing existing;
+    /* An unfinished restore into `into` is continued at its moment (unfinished.h), unless `at`
+     * names another, in other words than the first run's. */
+    struct slice at_text;
+    bool abandons;     /* that restore is given up instead */
+    bool only_recalls; /* it only reports `continued_ts`; the archive must be open already */
     /* For the ledgers under `into`, as in ledger_copier_config. The `ctx` of a note is NULL. */
     bool accepts_damage;
     bool is_same_cluster; /* as the backup's, so its later moments are the ledgers' history */
@@ -70,6 +75,7 @@ struct backup_restore_config {
 /* Valid until the next turn. */
 struct backup_restore_report {
     uint64_t at_ts;                           /* 0 until the moment is chosen */
+    uint64_t continued_ts;                    /* the moment of a prefix's earlier run, or 0 */
     uint64_t restore_id;                      /* once it has `begun` */
     uint64_t keys, records, row_bytes;        /* so far */
     uint64_t rehearsed_keys, rehearsed_bytes; /* of a prefix, in the first of its two readings */
@@ -83,10 +89,11 @@ struct backup_restore_report {
     const char *trouble;                 /* why a request is being repeated, or NULL */
     bool spreading;                      /* it waits for placement to spread the empty ranges */
     bool begun; /* the cluster may be closed, or the prefix partly written */
+    bool is_recorded; /* the next run into this prefix will continue this one */
     bool over;
     /* ---- when it is over ---- */
     /* Beside those of the archive: NOT_FOUND, the moment is not restorable; EXISTS, the cluster or
-     * the prefix is not empty, or another restore has begun. */
+     * the prefix is not empty, or another restore has begun; LOCKED, another run has taken over. */
     enum status status;
     const char *error;
     bool uncovered; /* NOT_FOUND: the backup has moments, but not the one that was asked for */

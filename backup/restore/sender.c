@@ -16,7 +16,7 @@ struct call {
     size_t head_bytes; /* before the rows */
     uint64_t due_us;   /* UINT64_MAX: the router has it */
     struct buf why;    /* its last attempt failed */
-    bool one_range, asks_time;
+    bool one_range, asks_time, is_record;
     bool has_answer; /* an enum range_import_answer */
     uint64_t to_node;
     struct backup_answers *answers;
@@ -57,6 +57,7 @@ void backup_sender_add(struct backup_sender *sender, const struct backup_send *s
                           .end = buf_from_slice(send->end),
                           .one_range = send->one_range,
                           .asks_time = send->asks_time,
+                          .is_record = send->is_record,
                           .has_answer = sender->state->claimant || sender->state->is_increment ||
                                         send->table.number,
                           .to_node = send->to_node,
@@ -160,6 +161,24 @@ static void write_missing(struct call *call, const struct router_reply *reply) {
         call_free(call);
 }
 
+static void on_record_read(struct call *call, const struct router_reply *reply) {
+    struct backup_restoring *state = call->sender->state;
+    ASSERT_CMP(reply->row_count, ==, 1);
+    buf_assign(&state->record.value, reply->rows[0].value);
+    state->record.age_ts = reply->as_of - min_u64(reply->rows[0].version, reply->as_of);
+    call_free(call);
+}
+
+/* The record is a write's only guard. A run that has written all its keys has succeeded. */
+static void on_overtaken(struct call *call) {
+    struct backup_restoring *state = call->sender->state;
+    const bool has_finished = state->report.begun && call->is_record && call->bytes.len == 0;
+    if (!has_finished)
+        backup_restoring_fail(state, STATUS_LOCKED,
+                              "another restore into this prefix has taken over; see how that ends");
+    call_free(call);
+}
+
 static void on_served(struct call *call, const struct router_reply *reply) {
     struct backup_sender *sender = call->sender;
     if (call->asks_time) {
@@ -168,6 +187,12 @@ static void on_served(struct call *call, const struct router_reply *reply) {
         return;
     }
     enum txn_result result = call->op == ROUTER_WRITE ? reply->outcome->result : TXN_DONE;
+    if (result == TXN_REFUSED_GUARD) {
+        on_overtaken(call);
+        return;
+    }
+    if (result == TXN_DONE && call->is_record)
+        buf_assign(&sender->state->record.value, slice_from_buf(&call->bytes));
     if (result == TXN_REFUSED_EXISTS && sender->state->config.existing == BACKUP_EXISTING_KEEP)
         backup_sender_add(
             sender, &(struct backup_send){.op = ROUTER_GET, .rows = slice_from_buf(&call->bytes)});
@@ -216,6 +241,8 @@ static void answered(void *ctx, const struct router_reply *reply) {
     if (counts_in_window(call)) leave_window(call->sender, reply->code == ROUTER_OK);
     if (reply->code != ROUTER_OK)
         on_failure(call, reply);
+    else if (call->op == ROUTER_GET && call->is_record)
+        on_record_read(call, reply);
     else if (call->op == ROUTER_GET)
         write_missing(call, reply);
     else
@@ -239,20 +266,51 @@ static void add_ops(struct txn_command *command, const struct range_export_row *
     command->ops[command->op_count++] = op;
 }
 
+static void add_all_ops(struct txn_command *command, const struct call *call) {
+    const struct backup_restoring *state = call->sender->state;
+    if (call->is_record) {
+        command->ops = MEMORY_NEW(struct txn_op);
+        command->ops[command->op_count++] =
+            (struct txn_op){.kind = call->bytes.len > 0 ? TXN_OP_PUT : TXN_OP_DELETE,
+                            .key = slice_from_buf(&state->record.key),
+                            .value = slice_from_buf(&call->bytes)};
+        return;
+    }
+    struct decoder rows = decoder_make(slice_from_buf(&call->bytes));
+    struct range_export_row row;
+    for (size_t cap = 0; range_export_row_decode(&rows, &row);) {
+        MEMORY_RESERVE(command->ops, cap, command->op_count + 2);
+        add_ops(command, &row, state->config.existing == BACKUP_EXISTING_OVERWRITE);
+    }
+}
+
 /* The request id keeps a late attempt from undoing what a client has written since. */
 static void submit_write(struct call *call) {
     const struct backup_restoring *state = call->sender->state;
     const uint64_t id[] = {state->config.entropy[0], state->config.entropy[1], call->number};
-    struct txn_command command = {.request_id = slice_make(id, sizeof id)};
-    struct decoder rows = decoder_make(slice_from_buf(&call->bytes));
-    struct range_export_row row;
-    for (size_t cap = 0; range_export_row_decode(&rows, &row);) {
-        MEMORY_RESERVE(command.ops, cap, command.op_count + 2);
-        add_ops(&command, &row, state->config.existing == BACKUP_EXISTING_OVERWRITE);
-    }
+    struct txn_guard guard = {.kind =
+                                  state->record.value.len > 0 ? TXN_GUARD_EQUALS : TXN_GUARD_ABSENT,
+                              .key = slice_from_buf(&state->record.key),
+                              .value = slice_from_buf(&state->record.value)};
+    struct txn_command command = {.request_id = slice_make(id, sizeof id),
+                                  .guard_count = guard.key.len > 0,
+                                  .guards = &guard};
+    add_all_ops(&command, call);
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
-    router_submit_narrowed(state->config.router, &request, state->now_us, answered, call);
+    /* No row has a reserved key: prefix.c has rehearsed their lengths. */
+    router_submit(state->config.router, &request, state->now_us, answered, call);
     memory_free(command.ops);
+}
+
+static void submit_record_get(struct call *call) {
+    const struct backup_restoring *state = call->sender->state;
+    const struct slice key = slice_from_buf(&state->record.key);
+    const struct router_request request = {.op = ROUTER_GET,
+                                           .read_mode = RANGE_READ_AT,
+                                           .at = RANGE_AT_NOW,
+                                           .key_count = 1,
+                                           .keys = &key};
+    router_submit(state->config.router, &request, state->now_us, answered, call);
 }
 
 static void submit_get(struct call *call) {
@@ -289,6 +347,8 @@ static void submit(struct call *call) {
     call->sender->open_imports += counts_in_window(call);
     if (call->op == ROUTER_WRITE)
         submit_write(call);
+    else if (call->op == ROUTER_GET && call->is_record)
+        submit_record_get(call);
     else if (call->op == ROUTER_GET)
         submit_get(call);
     else if (call->op == ROUTER_IMPORT)

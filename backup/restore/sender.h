@@ -29,13 +29,15 @@ struct backup_answers {
 
 /*   IMPORT  `rows` into [start, end)
  *   SPLIT   at `start`
- *   WRITE   the keys and values of `rows`
+ *   WRITE   the keys and values of `rows`, if the state's `record` is still as it says
  *   GET     the keys of `rows`, and then WRITE those that are missing
  *   SCAN    [start, end), which must be empty, unless it only `asks_time` */
 struct backup_send {
     enum router_op op;
     struct slice start, end, rows; /* copied */
     bool asks_time;
+    /* GET reads the state's `record`. WRITE gives it the value `rows`; empty: it is deleted. */
+    bool is_record;
     /* ---- IMPORT ---- */
     bool seals, removes;
     bool one_range; /* it ends with the first */

@@ -27,6 +27,8 @@ void backup_restoring_done(struct backup_restoring *state) {
     buf_done(&state->error);
     buf_done(&state->trouble);
     buf_done(&state->spare);
+    buf_done(&state->record.key);
+    buf_done(&state->record.value);
 }
 
 void backup_restoring_begin_tick(struct backup_restoring *state, uint64_t now_us) {

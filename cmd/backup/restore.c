@@ -21,7 +21,7 @@ struct restore_options {
     char *at, *prefix, *into;
     struct config_list leave_out;
     struct key_form form;
-    bool overwrite, missing_only, accept_damage, ignore_holds, share, json;
+    bool overwrite, missing_only, abandon, accept_damage, ignore_holds, share, json;
 };
 
 #define OPTION(...) OPTION_OF(struct restore_options, __VA_ARGS__)
@@ -39,6 +39,10 @@ static const struct config_option restore_options[] = {
     OPTION(
         "missing-only", CONFIG_BOOL, missing_only, "false", "", 0, 0,
         "with --prefix: write only the keys that do not exist, and leave the others as they are"),
+    OPTION("abandon", CONFIG_BOOL, abandon, "false", "", 0, 0,
+           "with --prefix: give up an unfinished restore of plain keys into this prefix instead of "
+           "continuing it; its keys stay",
+           .flag_only = true),
     OPTION("accept-damage", CONFIG_BOOL, accept_damage, "false", "", 0, 0,
            "with --prefix: open a ledger although its books are unsound, or lose later transfers",
            .flag_only = true),
@@ -108,6 +112,10 @@ static bool parse_options(struct run *run) {
         buf_printf(&run->job->error, "--into, --overwrite and --missing-only need --prefix");
         return false;
     }
+    if (!options->prefix[0] && options->abandon) {
+        buf_printf(&run->job->error, "--abandon needs --prefix");
+        return false;
+    }
     if (options->share && options->prefix[0]) {
         buf_printf(&run->job->error, "--share is for a whole cluster; with --prefix, start one "
                                      "command for each of several longer prefixes");
@@ -156,14 +164,20 @@ static void print_text(const struct run *run, const struct backup_restore_report
                report->records == 1 ? "" : "s");
     printf(" as of %s (version %" PRIu64 ")\n", moment_format(report->at_ts).text, report->at_ts);
     if (run->options->share) printf("that is this process's share; the cluster is open\n");
-    if (run->options->missing_only)
+    if (run->options->missing_only || (report->existing_keys > 0 && report->continued_ts > 0))
         printf("left %" PRIu64 " existing key%s unchanged\n", report->existing_keys,
                report->existing_keys == 1 ? "" : "s");
 }
 
 static void explain_remains(const struct run *run, const struct backup_restore_report *report) {
     struct buf *error = &run->job->error;
-    if (run->prefix.len > 0)
+    if (report->status == STATUS_LOCKED && run->prefix.len > 0) return;
+    if (report->is_recorded && report->status != STATUS_EXISTS)
+        buf_printf(error,
+                   ". Some keys may have been written; to complete them, run the same command "
+                   "again within 24 hours. It goes on as with --at %" PRIu64,
+                   report->at_ts);
+    else if (run->prefix.len > 0)
         buf_printf(error,
                    ". Some keys may have been written; to complete them, run the command again "
                    "with %s --at %" PRIu64,
@@ -212,7 +226,8 @@ static int conclude(struct run *run, struct backup_archive *archive) {
     struct backup_restore_report report = backup_restore_report(run->restore);
     if (!report.over || report.status != STATUS_OK) {
         buf_printf(&run->job->error, "%s", report.error);
-        if (report.uncovered) uncovered_explain(run->job, archive, run->at.first_ts);
+        if (report.uncovered && !report.continued_ts)
+            uncovered_explain(run->job, archive, run->at.first_ts);
         if (report.damaged && !report.begun)
             buf_printf(&run->job->error, ". The cluster is unchanged; `flotilla backup verify` "
                                          "names the newest moment that can be restored");
@@ -234,6 +249,24 @@ static int conclude(struct run *run, struct backup_archive *archive) {
     else
         print_text(run, &report);
     return CMD_OK;
+}
+
+/* ---- a turn ---- */
+
+static uint64_t tick(void *ctx, uint64_t now_us) {
+    struct run *run = ctx;
+    struct job *job = run->job;
+    uint64_t due_us = backup_restore_tick(run->restore, now_us);
+    struct backup_restore_report report = backup_restore_report(run->restore);
+    if (!report.trouble || report.row_bytes > run->progress.importing.bytes) run->well_us = now_us;
+    restore_progress_show(&run->progress, &report);
+    if (report.over) return JOB_DONE;
+    job_warn_of_retry(job, report.trouble);
+    if (job->signals > 0)
+        buf_printf(&job->error, "interrupted");
+    else if (report.trouble && now_us - run->well_us > job->patience_us)
+        buf_printf(&job->error, "%s", report.trouble);
+    return job->error.len > 0 ? JOB_DONE : due_us;
 }
 
 /* ---- before a prefix is written ---- */
@@ -274,7 +307,25 @@ static int check_against(const struct run *run, struct backup_archive *archive,
     return exit_code == CMD_OK ? give_backs_check(run->job, &restore) : exit_code;
 }
 
-static int check_live_cluster(struct run *run, struct backup_archive *archive) {
+/* The checks need the moment, which may be that of an unfinished restore. */
+static int recall_moment(struct run *run, struct backup_restore_config config) {
+    config.only_recalls = true;
+    run->restore = backup_restore_new(&config);
+    job_run(run->job, tick, run);
+    const struct backup_restore_report report = backup_restore_report(run->restore);
+    const bool has_failed = !report.over || report.status != STATUS_OK;
+    const int exit_code = has_failed ? conclude(run, config.archive) : CMD_OK;
+    backup_restore_free(run->restore);
+    if (report.continued_ts == 0) return exit_code;
+    run->at = (struct moment){report.continued_ts, report.continued_ts};
+    common_complain_text(restore_table.command,
+                         "continuing the unfinished restore as of %s (version %" PRIu64 ")",
+                         moment_format(report.continued_ts).text, report.continued_ts);
+    return exit_code;
+}
+
+static int check_live_cluster(struct run *run, const struct backup_restore_config *config) {
+    struct backup_archive *archive = config->archive;
     struct buf holds = {0};
     struct upkeep opening = {run->job, archive};
     int exit_code = recorded_ask(run->job, &holds);
@@ -284,6 +335,7 @@ static int check_live_cluster(struct run *run, struct backup_archive *archive) {
     }
     if (exit_code == CMD_OK)
         run->is_same_cluster = recorded_is_same_cluster(&holds, backup_archive_catalog(archive));
+    if (exit_code == CMD_OK) exit_code = recall_moment(run, *config);
     if (exit_code == CMD_OK) exit_code = check_against(run, archive, &holds);
     buf_done(&holds);
     return exit_code;
@@ -291,30 +343,12 @@ static int check_live_cluster(struct run *run, struct backup_archive *archive) {
 
 /* ---- running ---- */
 
-static uint64_t tick(void *ctx, uint64_t now_us) {
-    struct run *run = ctx;
-    struct job *job = run->job;
-    uint64_t due_us = backup_restore_tick(run->restore, now_us);
-    struct backup_restore_report report = backup_restore_report(run->restore);
-    if (!report.trouble || report.row_bytes > run->progress.importing.bytes) run->well_us = now_us;
-    restore_progress_show(&run->progress, &report);
-    if (report.over) return JOB_DONE;
-    job_warn_of_retry(job, report.trouble);
-    if (job->signals > 0)
-        buf_printf(&job->error, "interrupted");
-    else if (report.trouble && now_us - run->well_us > job->patience_us)
-        buf_printf(&job->error, "%s", report.trouble);
-    return job->error.len > 0 ? JOB_DONE : due_us;
-}
-
 static void note(void *ctx, const char *sentence) {
     common_complain_text(restore_table.command, "%s", sentence);
 }
 
 static int run_restore(struct run *run) {
     struct backup_restore_config config = job_restore_config(run->job);
-    int exit_code = run->prefix.len > 0 ? check_live_cluster(run, config.archive) : CMD_OK;
-    if (exit_code != CMD_OK) return exit_code;
     const struct config_list *ids = &run->options->leave_out;
     struct arena arena = {0};
     struct slice *left_out = ARENA_NEW_ARRAY(&arena, struct slice, ids->count + 1);
@@ -327,15 +361,21 @@ static int run_restore(struct run *run) {
     config.is_of_tuple = key_form_is_tuple(run->options->form, config.prefix);
     config.existing = existing_of(run->options);
     config.accepts_damage = run->options->accept_damage;
-    config.is_same_cluster = run->is_same_cluster;
     config.left_out_count = (uint32_t)ids->count;
     config.left_out = left_out;
     config.note = note;
-    run->restore = backup_restore_new(&config);
+    config.at_text = slice_from_text(run->options->at);
+    config.abandons = run->options->abandon;
     restore_progress_init(&run->progress, restore_table.command, config.shares);
-    job_run(run->job, tick, run);
-    exit_code = conclude(run, config.archive);
-    backup_restore_free(run->restore);
+    int exit_code = run->prefix.len > 0 ? check_live_cluster(run, &config) : CMD_OK;
+    if (exit_code == CMD_OK) {
+        config.at = (struct backup_window){run->at.first_ts, run->at.last_ts};
+        config.is_same_cluster = run->is_same_cluster;
+        run->restore = backup_restore_new(&config);
+        job_run(run->job, tick, run);
+        exit_code = conclude(run, config.archive);
+        backup_restore_free(run->restore);
+    }
     arena_done(&arena);
     return exit_code;
 }

@@ -452,3 +452,55 @@ Test(backup_restore, missing_keys_yield_to_a_write_at_any_step) {
         cr_assert_eq(site.report.keys + site.report.existing_keys, 1);
     }
 }
+
+/* ---- an unfinished prefix ---- */
+
+#define AGE SLICE_LITERAL("-10m")
+
+/* The run for moment 2 has stored its record, and no key. The backup has moment 3 as well. */
+static void interrupt_prefix(uint32_t cluster_version) {
+    back_up_letters();
+    history['h' - 'a'][3] = PUT;
+    back_up(0, KEYS, 2, 3);
+    router_set_cluster_version(site.config.router, cluster_version);
+    site.config.prefix = SLICE_LITERAL("h");
+    site.config.at = (struct backup_window){2, 2};
+    site.config.at_text = AGE;
+    site.stalls = true;
+    site_begin();
+    while (!site.report.begun)
+        cr_assert(site_turn());
+    site.config.at = (struct backup_window){3, 3};
+    site_begin();                               /* kills it */
+    for (int turns = 0; turns < 100; turns++) { /* until its requests have timed out */
+        solo.now_us += 1000;
+        router_tick(site.config.router, solo.now_us);
+    }
+    site.stalls = false;
+}
+
+Test(backup_restore, the_same_age_continues_a_prefix_at_its_first_moment) {
+    interrupt_prefix(CLUSTER_VERSION_NEWEST);
+    site.config.at_text = SLICE_LITERAL("-5m");
+    expect_run(STATUS_EXISTS, "--at 2,");
+    site.config.at_text = AGE;
+    site.loss = 0.2;
+    expect_run(STATUS_OK, "");
+    cr_assert_str_eq(solo_value("h"), "h1");
+    site.config.existing = BACKUP_EXISTING_OVERWRITE;
+    expect_run(STATUS_OK, "");
+    cr_assert_str_eq(solo_value("h"), "h3");
+}
+
+Test(backup_restore, an_unfinished_prefix_is_forgotten_after_a_day) {
+    interrupt_prefix(CLUSTER_VERSION_NEWEST);
+    solo.next_ts += (UINT64_C(24) * 3600 * 1000) << MVCC_TS_COUNTER_BITS;
+    expect_run(STATUS_OK, "");
+    cr_assert_str_eq(solo_value("h"), "h3");
+}
+
+Test(backup_restore, a_prefix_has_no_record_before_the_upgrade) {
+    interrupt_prefix(feature_version(FEATURE_PREFIX_RECORDS) - 1);
+    expect_run(STATUS_OK, "");
+    cr_assert_str_eq(solo_value("h"), "h3");
+}
