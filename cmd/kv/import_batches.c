@@ -102,7 +102,7 @@ static bool may_be_cut(const struct import *import, const struct import_batch *b
 
 int import_write_batches(struct import *import, uint32_t count) {
     struct library_write writes[LIBRARY_WRITES_MAX];
-    struct library_batch sent[LIBRARY_WRITES_MAX];
+    struct library_batch *sent = import->sent;
     uint32_t write_count = 0;
     for (uint32_t i = 0; i < count && import->batch_exit_code == CMD_OK; i++) {
         struct import_batch *batch = &import->batches[i];

@@ -43,6 +43,7 @@ struct import {
     struct import_history history;
     struct import_overlap overlap;
     struct import_batch batches[LIBRARY_WRITES_MAX]; /* one for each stripe */
+    struct library_batch sent[LIBRARY_WRITES_MAX];   /* those that are being written */
     struct progress progress;
     struct key_repeats keys;
     uint64_t counted_line; /* the keys up to this line are in `keys` */
