@@ -65,4 +65,10 @@ bool ledger_claim_erase(struct ledger_claim *claim, struct router_cursor *rows);
 void ledger_claim_done(struct ledger_claim *claim); /* frees the next write; it stays valid */
 void ledger_claim_free_traces(struct ledger_claim *claim);
 
+/* A copy into an empty ledger, whose source is known. */
+static inline bool ledger_marker_is_of_new_copy(const struct ledger_marker *marker) {
+    return marker->kind == LEDGER_MARKER_IMPORT || marker->kind == LEDGER_MARKER_LOAD ||
+           (marker->kind == LEDGER_MARKER_RESTORE && marker->source != 0);
+}
+
 #endif

@@ -117,12 +117,6 @@ struct ledger_copier {
     const struct ledger_draft_account *next_draft;
 };
 
-/* A copy into an empty ledger, whose source is known. */
-static inline bool ledger_marker_is_of_new_copy(const struct ledger_marker *marker) {
-    return marker->kind == LEDGER_MARKER_IMPORT || marker->kind == LEDGER_MARKER_LOAD ||
-           (marker->kind == LEDGER_MARKER_RESTORE && marker->source != 0);
-}
-
 /* ---- steps.c: what all plans share ---- */
 
 bool ledger_step_begins(struct ledger_copier *copier); /* true at a step's first poll */

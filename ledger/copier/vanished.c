@@ -52,11 +52,15 @@ static bool deletes_lasting_row(const struct ledger_event *event, const struct l
 }
 
 static void note_marking(struct ledger_vanished *vanished, const struct ledger_event *event) {
-    const enum ledger_marker_kind kind =
-        event->is_deletion ? LEDGER_MARKER_NONE : ledger_marker_decode(event->value).kind;
+    const struct ledger_marker marker =
+        event->is_deletion ? (struct ledger_marker){0} : ledger_marker_decode(event->value);
     MEMORY_RESERVE(vanished->markings, vanished->marking_cap, vanished->marking_count + 1);
-    vanished->markings[vanished->marking_count++] = (struct ledger_marking){
-        event->version, !ledger_marker_leaves_whole(kind) && kind != LEDGER_MARKER_UNKNOWN};
+    vanished->markings[vanished->marking_count++] =
+        (struct ledger_marking){event->version,
+                                .may_delete = !ledger_marker_leaves_whole(marker.kind) &&
+                                              marker.kind != LEDGER_MARKER_UNKNOWN,
+                                .is_copy = ledger_marker_is_of_new_copy(&marker),
+                                .is_drop = marker.kind == LEDGER_MARKER_DROP};
 }
 
 static int compare_markings(const void *left, const void *right) {
@@ -65,17 +69,34 @@ static int compare_markings(const void *left, const void *right) {
     return (a > b) - (a < b);
 }
 
-/* The deletion of a span begins with the marker, so a dead command's marker does not cover it. */
-static bool is_raw(const struct ledger_vanished *vanished, uint64_t deleted_at) {
+static void order_markings(struct ledger_vanished *vanished) {
+    struct ledger_marking *markings = vanished->markings;
+    if (vanished->marking_count == 0) return;
+    qsort(markings, vanished->marking_count, sizeof(*markings), compare_markings);
+    for (size_t i = 1; i < vanished->marking_count; i++) {
+        if (!markings[i].is_drop) continue;
+        for (size_t j = i; j > 0 && markings[j - 1].is_copy; j--)
+            markings[j - 1].is_given_up = true;
+        markings[i].is_given_up = markings[i - 1].is_given_up;
+    }
+}
+
+/* Zeroed: the ledger had no marker then. */
+static struct ledger_marking marking_at(const struct ledger_vanished *vanished, uint64_t version) {
     size_t low = 0;
     for (size_t high = vanished->marking_count; low < high;) {
         const size_t middle = low + ((high - low) / 2);
-        if (vanished->markings[middle].version <= deleted_at)
+        if (vanished->markings[middle].version <= version)
             low = middle + 1;
         else
             high = middle;
     }
-    return low == 0 || !vanished->markings[low - 1].may_delete;
+    return low > 0 ? vanished->markings[low - 1] : (struct ledger_marking){0};
+}
+
+/* The deletion of a span begins with the marker, so a dead command's marker does not cover it. */
+static bool is_raw(const struct ledger_vanished *vanished, uint64_t deleted_at) {
+    return !marking_at(vanished, deleted_at).may_delete;
 }
 
 /* ---- listing ---- */
@@ -98,6 +119,21 @@ static void shorten_list(struct ledger_vanished *vanished) {
     }
 }
 
+static void forget_writes(struct ledger_listed_fact *fact) {
+    fact->written_at = fact->kept_until = 0;
+    fact->was_done = false;
+}
+
+static void note_write(struct ledger_listed_fact *fact, enum ledger_fact_kind kind,
+                       const struct ledger_event *event) {
+    const bool is_done = kind == LEDGER_FACT_TRANSFER;
+    if (kind == LEDGER_FACT_NONE || (fact->was_done && !is_done)) return;
+    if (is_done && !fact->was_done) forget_writes(fact);
+    fact->was_done = is_done;
+    fact->written_at = max_u64(fact->written_at, event->version);
+    fact->kept_until = max_u64(fact->kept_until, max_u64(event->version, event->kept_until));
+}
+
 static void list_event(struct ledger_replay *replay, const struct ledger_event *event) {
     struct ledger_vanished *vanished = owner_of(replay);
     const struct ledger_pair pair = pair_of(vanished, event->key);
@@ -114,9 +150,7 @@ static void list_event(struct ledger_replay *replay, const struct ledger_event *
         fact = MEMORY_NEW(struct ledger_listed_fact);
         idmap_put(&vanished->facts, &fact->node, id);
     }
-    fact->written_at = max_u64(fact->written_at, event->version);
-    fact->kept_until = max_u64(fact->kept_until, max_u64(event->version, event->kept_until));
-    fact->was_done |= kind == LEDGER_FACT_TRANSFER;
+    note_write(fact, kind, event);
     shorten_list(vanished);
 }
 
@@ -159,10 +193,29 @@ static bool strike(struct ledger_vanished *vanished) {
 
 /* ---- dating ---- */
 
+/* The listing could not tell which copies were given up, since markers come in any order. */
+static void begin_dating(struct ledger_vanished *vanished) {
+    for (struct idmap_node *node = idmap_next(&vanished->facts, NULL); node;
+         node = idmap_next(&vanished->facts, node)) {
+        struct ledger_listed_fact *fact = CONTAINER_OF(node, struct ledger_listed_fact, node);
+        if (marking_at(vanished, fact->written_at).is_given_up) forget_writes(fact);
+    }
+    vanished->phase = LEDGER_VANISHED_DATE;
+}
+
 static void date_event(struct ledger_replay *replay, const struct ledger_event *event) {
-    if (!event->is_deletion) return;
-    struct ledger_listed_fact *fact = find_fact(owner_of(replay), event->key);
-    if (fact) fact->deleted_at = max_u64(fact->deleted_at, event->version);
+    struct ledger_vanished *vanished = owner_of(replay);
+    struct ledger_listed_fact *fact = find_fact(vanished, event->key);
+    if (!fact || marking_at(vanished, event->version).is_given_up) return;
+    if (event->is_deletion) {
+        fact->deleted_at = max_u64(fact->deleted_at, event->version);
+        if (is_raw(vanished, event->version))
+            fact->raw_deleted_at = max_u64(fact->raw_deleted_at, event->version);
+    } else {
+        const struct ledger_pair pair = pair_of(vanished, event->key);
+        note_write(fact, ledger_fact_kind_of(vanished->claim, &pair, event->value, event->version),
+                   event);
+    }
 }
 
 /* A gap in the history, or an unsafe recovery, may hide how a row has ended. */
@@ -174,7 +227,8 @@ static void count_facts(struct ledger_vanished *vanished) {
     for (const struct idmap_node *node = idmap_next(&vanished->facts, NULL); node;
          node = idmap_next(&vanished->facts, node)) {
         const struct ledger_listed_fact *fact = CONTAINER_OF(node, struct ledger_listed_fact, node);
-        if (has_known_end(fact) && !is_raw(vanished, fact->deleted_at)) continue;
+        if (fact->written_at == 0) continue;
+        if (has_known_end(fact) && fact->raw_deleted_at < fact->written_at) continue;
         vanished->count++;
         if (fact->written_at > vanished->newest.written_at) vanished->newest = *fact;
     }
@@ -186,10 +240,9 @@ static void find_next_deletion(struct ledger_replay *replay, const struct ledger
     struct ledger_vanished *vanished = owner_of(replay);
     const struct ledger_pair pair = pair_of(vanished, event->key);
     if (!deletes_lasting_row(event, &pair) || !is_raw(vanished, event->version)) return;
+    vanished->first_deletion = min_u64(vanished->first_deletion, event->version);
     if (event->version > vanished->newest.written_at)
         vanished->next_deletion = min_u64(vanished->next_deletion, event->version);
-    else
-        vanished->has_earlier_deletion = true;
 }
 
 /* ---- the phases ---- */
@@ -219,9 +272,7 @@ static void end_round(struct ledger_vanished *vanished) {
 }
 
 static void end_listing(struct ledger_vanished *vanished) {
-    if (vanished->marking_count > 0)
-        qsort(vanished->markings, vanished->marking_count, sizeof(*vanished->markings),
-              compare_markings);
+    order_markings(vanished);
     if (!vanished->has_deletions && !vanished->replay.has_gap)
         vanished->phase = LEDGER_VANISHED_OVER;
     else if (vanished->facts.count == 0)
@@ -239,7 +290,7 @@ static bool run_phase(struct ledger_vanished *vanished) {
         break;
     case LEDGER_VANISHED_STRIKE:
         if (!strike(vanished)) return false;
-        vanished->phase = LEDGER_VANISHED_DATE;
+        begin_dating(vanished);
         break;
     case LEDGER_VANISHED_DATE:
         if (vanished->facts.count > 0 && !replay(vanished, date_event)) return false;
@@ -266,7 +317,8 @@ void ledger_vanished_begin(struct ledger_vanished *vanished, const struct ledger
                                  .phase = has_history ? LEDGER_VANISHED_LIST : LEDGER_VANISHED_OVER,
                                  .replay = {claim->span, config->moment, claim->found_at},
                                  .last_id = UINT64_MAX,
-                                 .next_deletion = UINT64_MAX};
+                                 .next_deletion = UINT64_MAX,
+                                 .first_deletion = UINT64_MAX};
 }
 
 bool ledger_vanished_poll(struct ledger_vanished *vanished) {
@@ -298,8 +350,12 @@ void ledger_vanished_explain(const struct ledger_vanished *vanished, struct buf 
     if (!is_reached)
         buf_printf(out, "The backup does not have that version yet, so wait for it, or give the "
                         "version to 'ledger go-back'. ");
-    if (vanished->has_earlier_deletion)
-        buf_printf(out, "There was another deletion before it, so undo that one afterwards. ");
+    if (vanished->first_deletion < vanished->next_deletion)
+        buf_printf(out,
+                   "A deletion had begun before it, so the books of that version may be damaged. "
+                   "Keep the ledger paused, accept that damage, and then run the command again "
+                   "with version %" PRIu64 ". ",
+                   vanished->first_deletion - 1);
 }
 
 void ledger_vanished_done(struct ledger_vanished *vanished) {

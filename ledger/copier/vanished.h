@@ -7,6 +7,9 @@
  * 3. It was not deleted by a drop, a discard or a repair. The marker of that time tells.
  * 4. This run does not leave it out.
  *
+ * A new copy that a drop has given up counts neither for 1 nor for 3, since that drop leaves no
+ * trace.
+ *
  * A *round* lists the facts of 1, walks over both books to strike out those that fail 2, and reads
  * the history again for 3. If the list grows too long, the round keeps only half of its interval of
  * checksums, and later rounds take the rest. If nothing was deleted, one replay is all. */
@@ -15,21 +18,24 @@
 
 #include "ledger/copier/survey.h"
 
-#define LEDGER_LISTED_FACTS_PER_BATCH_ROW 500U /* by default a list has 500,000, in about 40 MB */
+#define LEDGER_LISTED_FACTS_PER_BATCH_ROW 500U /* by default a list has 500,000, in about 50 MB */
 
 /* A fact's row, as the history shows it. */
 struct ledger_listed_fact {
     struct idmap_node node; /* its id is a checksum of the key */
-    uint64_t written_at;    /* last */
+    uint64_t written_at;    /* last; 0: only by copies that were given up */
     uint64_t kept_until;
-    uint64_t deleted_at; /* last; 0: no deletion was seen */
-    bool was_done;       /* it was a transfer that was done */
+    uint64_t deleted_at;     /* last; 0: no deletion was seen */
+    uint64_t raw_deleted_at; /* likewise */
+    bool was_done; /* it was a transfer that was done, so the writes of declines do not count */
 };
 
 /* A version of the marker. */
 struct ledger_marking {
     uint64_t version;
     bool may_delete; /* its command deletes rows */
+    bool is_copy, is_drop;
+    bool is_given_up; /* it is of a new copy that was dropped, or of that drop */
 };
 
 /* Zeroed, or used before. It must not move. */
@@ -53,7 +59,7 @@ struct ledger_vanished {
     bool has_deletions;
     struct ledger_listed_fact newest; /* of those that have vanished */
     uint64_t next_deletion;           /* the first raw one after that; UINT64_MAX: none was seen */
-    bool has_earlier_deletion;        /* a raw one before it */
+    uint64_t first_deletion;          /* the first raw one of all; likewise */
     struct router_cursor cursor;
     struct ledger_walk walk;
     struct arena scratch;

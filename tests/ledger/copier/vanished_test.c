@@ -116,6 +116,16 @@ Test(ledger_copier_vanished, a_decline_does_not_stand_for_the_deleted_transfer) 
     expect_refusal(FROM(RESTORE, moment), EARLY "1 later");
 }
 
+Test(ledger_copier_vanished, dropping_such_a_decline_does_not_hide_the_raw_deletion) {
+    const uint64_t moment = begin();
+    call("transfer late ada:-1 bob:1");
+    const uint64_t before = delete_raw(PREFIX);
+    call("open ada EUR;open bob EUR;transfer late ada:-1 bob:1");
+    cr_assert_eq(rig_scan(record_of("late")).count, 1);
+    succeed_observed(TASK(DROP));
+    expect_refusal(FROM(RESTORE, moment), calls_format("Choose version %" PRIu64, before));
+}
+
 Test(ledger_copier_vanished, what_discards_and_repairs_delete_is_no_loss) {
     const struct slice ids[] = {SLICE_LITERAL("much"), SLICE_LITERAL("theft")};
     const uint64_t moment = begin();
@@ -144,7 +154,47 @@ Test(ledger_copier_vanished, one_refusal_has_all_objections_and_names_the_first_
     expect_refusal(FROM(RESTORE, moment), calls_format("Choose version %" PRIu64, before));
     expect_refusal(FROM(RESTORE, moment), "another history");
     delete_raw(PREFIX);
-    expect_refusal(FROM(RESTORE, moment), "another deletion before it");
+    expect_refusal(FROM(RESTORE, moment), "A deletion had begun before it");
+}
+
+Test(ledger_copier_vanished, the_advice_brings_back_what_was_booked_amid_the_deletion) {
+    const uint64_t moment = begin();
+    const struct ledger_snapshot whole = past;
+    const uint64_t first = delete_raw(key_of("a:bank/"));
+    call("transfer amid ada:-1 bob:1;transfer refused bank:-1 bob:1");
+    past = (struct ledger_snapshot){0};
+    take_snapshot();
+    const uint64_t amid = delete_raw(PREFIX);
+    const struct ledger_snapshot torn = past;
+    past = whole;
+    expect_refusal(FROM(RESTORE, moment), calls_format("Choose version %" PRIu64, amid));
+    expect_refusal(FROM(RESTORE, moment), calls_format("again with version %" PRIu64, first));
+    succeed_observed(TASK(PAUSE, .may_be_empty = true));
+    past = torn;
+    expect_refusal(FROM(RESTORE, amid), "damaged");
+    succeed_observed(FROM(RESTORE, amid, .accepts_damage = true));
+    past = whole;
+    succeed_observed(FROM(RESTORE, first));
+    succeed(TASK(RESUME));
+    cr_assert_eq(rig_scan(record_of("amid")).count, 1);
+    cr_assert_eq(rig_scan(record_of("refused")).count, 1);
+}
+
+Test(ledger_copier_vanished, giving_up_a_copy_does_not_hide_the_raw_deletion) {
+    const uint64_t moment = begin();
+    const struct ledger_snapshot early = past;
+    call("transfer late ada:-1 bob:1");
+    past = (struct ledger_snapshot){0};
+    take_snapshot();
+    const uint64_t before = delete_raw(PREFIX);
+    between_polls = observe;
+    for (uint64_t count = 1; rig_scan(record_of("late")).count == 0; count++)
+        expect(run_until(FROM(RESTORE, before), count), KILLED);
+    observe();
+    succeed_observed(TASK(DROP));
+    past = early;
+    expect_refusal(FROM(RESTORE, moment), EARLY "1 later");
+    expect_refusal(FROM(RESTORE, moment), calls_format("Choose version %" PRIu64, before));
 }
 
 Test(ledger_copier_vanished, a_gap_may_hide_the_deletion_or_the_transfer) {
