@@ -119,6 +119,17 @@ static bool poll_watch(struct backup_replay *replay) {
 
 /* ---- the backup ---- */
 
+/* The moment itself needs no later file. So neither later damage, which `backup verify` advises an
+ * older moment for, nor a refused read with consent bars it. */
+static void take_failure(struct backup_replay *replay, enum status status, struct slice why) {
+    replay->asked->has_gap = true;
+    if (backup_is_damage(status) || replay->state->config.accepts_damage) return;
+    backup_restoring_fail(replay->state, status,
+                          "%.*s. That file is later than the moment, and is read only to find "
+                          "deleted transfers; to restore without it, give --accept-damage",
+                          (int)why.len, (const char *)why.data);
+}
+
 static bool list_pieces(struct backup_replay *replay) {
     struct backup_restoring *state = replay->state;
     if (replay->blanks) return true;
@@ -128,7 +139,12 @@ static bool list_pieces(struct backup_replay *replay) {
         backup_archive_list_later(state->config.archive, &replay->later, backup_call_answer,
                                   &replay->call);
     }
-    if (!backup_call_succeeded(&replay->call)) return false;
+    if (replay->call.stage != BACKUP_CALL_ANSWERED) return false;
+    if (replay->call.status != STATUS_OK) {
+        replay->later.has_gap = true;
+        take_failure(replay, replay->call.status, slice_from_buf(&replay->call.text));
+        if (replay->state->report.over) return false;
+    }
     replay->blanks = memory_zalloc((replay->later.piece_count + 1) * sizeof(struct blank));
     return true;
 }
@@ -169,15 +185,6 @@ static void tell_row(struct ledger_replay *asked, const struct backup_piece *pie
         asked->has_gap = true;
 }
 
-/* Later damage must not bar the older moment that `backup verify` advises. */
-static void take_failure(struct backup_replay *replay, const struct backup_piece_reader *reader) {
-    const enum status status = backup_piece_reader_status(reader);
-    replay->asked->has_gap = true;
-    if (!backup_is_damage(status))
-        backup_restoring_fail_with(replay->state, status,
-                                   slice_from_text(backup_piece_reader_error(reader)));
-}
-
 /* True: the piece is finished. */
 static bool read_piece(struct backup_replay *replay, struct reading *reading, uint32_t *rows_left) {
     const struct ledger_span span = replay->asked->span;
@@ -190,7 +197,8 @@ static bool read_piece(struct backup_replay *replay, struct reading *reading, ui
             continue;
         }
         if (read == BACKUP_READ_FAILED) {
-            take_failure(replay, reading->reader);
+            take_failure(replay, backup_piece_reader_status(reading->reader),
+                         slice_from_text(backup_piece_reader_error(reading->reader)));
         } else {
             struct blank *blank = &replay->blanks[reading->piece];
             buf_assign(&blank->from, span.end);

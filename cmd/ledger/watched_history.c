@@ -6,6 +6,7 @@
 struct watching {
     struct ledger_replay *replay;
     bool has_news, is_over;
+    uint64_t progress;
     uint64_t compacted; /* not 0: another watch can begin there */
 };
 
@@ -20,6 +21,8 @@ static void on_changed(void *ctx, const struct range_event *event, bool is_last)
 
 static void on_progress(void *ctx, uint64_t version) {
     struct watching *watching = ctx;
+    watching->has_news |= version > watching->progress;
+    watching->progress = version;
     watching->is_over |= version >= watching->replay->until;
 }
 
@@ -56,16 +59,19 @@ static enum ledger_read replay_by_watch(void *ctx, struct ledger_replay *replay,
                                         struct buf *error) {
     struct kv_session *session = ctx;
     for (uint64_t after = replay->after;;) {
-        struct watching watching = {replay};
+        struct watching watching = {replay, .progress = after};
         watch(session, &watching, after);
         if (!watching.is_over) break;
         if (watching.compacted <= after || watching.compacted >= replay->until)
             return LEDGER_READ_END;
         after = watching.compacted;
     }
-    buf_printf(error, "%s; run it again",
-               kv_interrupted(session) ? "interrupted"
-                                       : "the cluster has not reported the ledger's history");
+    if (kv_interrupted(session))
+        buf_printf(error, "interrupted; run it again");
+    else
+        buf_printf(error,
+                   "the cluster has not reported the ledger's history in time; run it again, "
+                   "and give a large ledger a longer --timeout-ms");
     return LEDGER_READ_FAILED;
 }
 

@@ -6,6 +6,7 @@ tests/ledger/copier/vanished_test.c has the rules."""
 
 import re
 import unittest
+from pathlib import Path
 from typing import Any
 
 import cluster
@@ -114,6 +115,25 @@ class Vanished(Books):
         self.restore("--at", self.advised(self.restore("--at", self.early, code=1)))
         command(self.servers, "ledger", "resume", "anew")
         self.expect_paid_once()
+
+    def test_consent_passes_a_later_file_that_cannot_be_read(self) -> None:
+        self.begin("unread")
+        self.back_up()
+        backup = Path(self.servers.path("backup"))
+        files = set(backup.rglob("*"))
+        self.shop.transfer("later", PAYMENT)
+        self.back_up()
+        self.delete()
+        for path in set(backup.rglob("*")) - files:
+            if path.is_file() and path.read_bytes().startswith(b"FLOTPIEC"):
+                aside = path.rename(self.servers.path(path.name))
+                path.symlink_to(path)  # a loop, which not even root can open
+                self.addCleanup(aside.replace, path)
+        flags = ("--at", self.early, "--retry-for", 1)
+        self.assertIn("give --accept-damage", refusal := self.restore(*flags, code=1))
+        self.assertIn("later than the moment", refusal)
+        self.restore(*flags, "--accept-damage")
+        prove(self.servers, self.name)
 
     def test_copies_of_the_past_stay_possible(self) -> None:
         self.begin("past")
