@@ -157,9 +157,12 @@ static void await_routers(struct admin_asker *asker) {
 static int ask(struct admin_asker *asker, enum placement_admin_what what,
                const struct upgrade_options *options) {
     struct placement_admin_request request = {.what = what, .force = options->force};
-    if (options->allow_old_routers) request.key = SLICE_LITERAL(PLACEMENT_ALLOW_OLD_ROUTERS);
     const bool finalizes = what == PLACEMENT_ADMIN_UPGRADE_FINALIZE;
-    if (finalizes) asker->timeout_us += PLACEMENT_ROUTER_SILENCE_US; /* while placement listens */
+    if (finalizes) {
+        request.key = slice_from_text(options->allow_old_routers ? PLACEMENT_ALLOW_OLD_ROUTERS
+                                                                 : PLACEMENT_LISTEN_FOR_ROUTERS);
+        asker->timeout_us += PLACEMENT_ROUTER_SILENCE_US; /* while placement listens */
+    }
     if (!admin_ask(asker, &request) &&
         reason_is_released_unknown_request(slice_from_buf(&asker->text)))
         ask_old_leader(asker, finalizes);

@@ -118,6 +118,12 @@ static enum status ask_for_patience(struct placement_driver *driver) {
     return STATUS_BUSY;
 }
 
+static bool must_listen(const struct placement_admin_request *request,
+                        const struct placement_upgrade *upgrade) {
+    if (slice_equal(request->key, SLICE_LITERAL(PLACEMENT_LISTEN_FOR_ROUTERS))) return true;
+    return upgrade->may_lack_routers || placement_upgrade_has_old_router(upgrade);
+}
+
 /* Routers are judged by their polls after the request. So one that has just stopped does not count,
  * and neither one that has just started nor one that has yet to find this leader is missed. */
 static enum status check_routers(struct placement_driver *driver,
@@ -148,7 +154,7 @@ enum status placement_driver_prepare_finalize(struct placement_driver *driver,
         buf_printf(&driver->text, "a node or a placement member is starting; ask again");
         return STATUS_BUSY;
     }
-    if (checks_routers) {
+    if (checks_routers && must_listen(request, &upgrade)) {
         const enum status status = check_routers(driver, &upgrade);
         if (status != STATUS_OK) return status;
     }

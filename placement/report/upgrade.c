@@ -68,7 +68,7 @@ static bool is_uninformed(const struct placement_upgrade *upgrade,
     return !placement_router_is_old(router) && router->known_version < upgrade->cluster_version;
 }
 
-static bool has_old_router(const struct placement_upgrade *upgrade) {
+bool placement_upgrade_has_old_router(const struct placement_upgrade *upgrade) {
     for (uint32_t i = 0; i < upgrade->router_count; i++)
         if (placement_router_is_old(&upgrade->routers[i])) return true;
     return false;
@@ -161,7 +161,8 @@ static bool are_servers_ready(const struct placement_upgrade *upgrade) {
 }
 
 static bool is_ready(const struct placement_upgrade *upgrade) {
-    return are_servers_ready(upgrade) && !upgrade->standby_behind && !has_old_router(upgrade);
+    return are_servers_ready(upgrade) && !upgrade->standby_behind &&
+           !placement_upgrade_has_old_router(upgrade);
 }
 
 static void print_process(const struct placement_upgrade_process *process, uint32_t target,
@@ -199,7 +200,7 @@ void placement_upgrade_print(const struct placement_upgrade *upgrade, struct buf
     else if (!is_finalized(upgrade) && !are_servers_ready(upgrade))
         buf_printf(lines,
                    "not ready: every node and member must run the new binary and be heard\n");
-    if (!is_finalized(upgrade) && has_old_router(upgrade))
+    if (!is_finalized(upgrade) && placement_upgrade_has_old_router(upgrade))
         buf_printf(lines, "not ready: upgrade or stop the old routers, or finalize with "
                           "--" PLACEMENT_ALLOW_OLD_ROUTERS "\n");
 }

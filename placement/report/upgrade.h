@@ -16,6 +16,9 @@
 
 /* As the `key` of a request to finalize: the consent to old routers, which is also its flag. */
 #define PLACEMENT_ALLOW_OLD_ROUTERS "allow-old-routers"
+/* As that `key`: listen for routers even if no old one has been heard, and answer BUSY meanwhile.
+ * Released callers give no key, and may not ask twice. */
+#define PLACEMENT_LISTEN_FOR_ROUTERS "listen-for-routers"
 
 struct placement_upgrade_process {
     bool member; /* of placement; else a node */
@@ -49,6 +52,7 @@ uint32_t placement_upgrade_target(const struct placement_upgrade *upgrade);
 bool placement_upgrade_refuses(const struct placement_upgrade *upgrade, struct buf *out);
 /* The same for routers that are old. */
 bool placement_upgrade_refuses_routers(const struct placement_upgrade *upgrade, struct buf *out);
+bool placement_upgrade_has_old_router(const struct placement_upgrade *upgrade);
 /* Appends what to do about `standby_behind`. */
 void placement_upgrade_explain_standby(const struct placement_upgrade *upgrade, struct buf *out);
 void placement_upgrade_print(const struct placement_upgrade *upgrade, struct buf *lines);

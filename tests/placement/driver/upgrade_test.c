@@ -236,7 +236,8 @@ static void pass_a_second(const struct placement_poll *poll) {
 
 /* As the command does, without the consent. */
 static struct result finalize_beside(const struct placement_poll *poll) {
-    const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_UPGRADE_FINALIZE};
+    const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_UPGRADE_FINALIZE,
+                                                    .key = TEXT(PLACEMENT_LISTEN_FOR_ROUTERS)};
     struct result result;
     for (int seconds = 0; seconds < 3; seconds++) {
         call_admin(request, &result);
@@ -279,6 +280,32 @@ Test(placement_upgrade, a_new_leader_listens_for_old_routers) {
     pass_a_second(NULL);
     expect_in_status("\"routers_know\":false,\"routers\":[]");
     cr_assert_eq(finalize_beside(&released_poll).status, STATUS_INVALID);
+}
+
+static enum status finalize_as_released(void) {
+    struct result result;
+    call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_UPGRADE_FINALIZE}, &result);
+    return settled(&result);
+}
+
+Test(placement_upgrade, a_released_caller_need_not_ask_twice) {
+    roll();
+    for (int seconds = 0; seconds < 3; seconds++)
+        pass_a_second(&early_poll);
+    cr_assert_eq(finalize_as_released(), STATUS_OK);
+    cr_assert_eq(version_told_to(1), NEW);
+}
+
+Test(placement_upgrade, a_released_caller_passes_no_old_router) {
+    roll();
+    transfer_lead_to(follower(0));
+    driver = group_wait_leader(&group)->driver;
+    pass_a_second(NULL);
+    cr_assert_eq(finalize_as_released(), STATUS_BUSY, "the leader is new");
+    for (int seconds = 0; seconds < 3; seconds++)
+        pass_a_second(&released_poll);
+    cr_assert_eq(finalize_as_released(), STATUS_INVALID);
+    cr_assert_eq(finalize_as_released(), STATUS_BUSY, "the router may have stopped since");
 }
 
 Test(placement_upgrade, the_consent_passes_an_old_router) {
