@@ -411,6 +411,8 @@ struct admin_call {
     struct placement_driver *driver;
     struct rpc_call *call;
     struct admin_record record;
+    bool finalizes;
+    bool came_to_leader; /* known if it finalizes */
 };
 
 static void serve_begin_change(void *ctx, struct rpc_call *call, struct slice bytes) {
@@ -432,6 +434,13 @@ static void mark_if_duplicate(struct admin_call *late, struct placement_request_
         buf_printf(&late->record.detail, "duplicate=1 ");
 }
 
+/* While placement listens for routers, the command asks every member ten times a second. Only a
+ * member that led when it was asked can have made the change although it does not lead now. */
+static bool is_told_to_ask_again(const struct admin_call *late, enum status status) {
+    return late->finalizes &&
+           (status == STATUS_BUSY || (status == STATUS_NOT_LEADER && !late->came_to_leader));
+}
+
 static void admin_done(void *ctx, const struct placement_admin_reply *reply) {
     struct admin_call *late = ctx;
     struct arena arena;
@@ -441,7 +450,10 @@ static void admin_done(void *ctx, const struct placement_admin_reply *reply) {
     response.outcome = placement_outcome_of(&arena, late->driver, reply->status, refusal, 0);
     response.text = arena_copy_text(&arena, reply->status ? SLICE_EMPTY : reply->text);
     response.json = arena_copy_text(&arena, reply->json);
-    admin_guard_finish(late->call, &late->record, reply->status);
+    if (is_told_to_ask_again(late, reply->status))
+        buf_done(&late->record.detail);
+    else
+        admin_guard_finish(late->call, &late->record, reply->status);
     rpc_call_reply_message(late->call, &response.base);
     arena_done(&arena);
     memory_free(late);
@@ -490,8 +502,11 @@ static void serve_admin(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct admin_record record;
     if (!admin_guard_admit(rpc_server_policy(service->server), call, &request, &record)) return;
     struct admin_call *late = MEMORY_NEW(struct admin_call);
-    *late = (struct admin_call){service->driver, call, record};
+    *late = (struct admin_call){.driver = service->driver, .call = call, .record = record};
     const struct placement_request_id id = placement_request_id_from_proto(message->id);
+    late->finalizes = request.what == PLACEMENT_ADMIN_UPGRADE_FINALIZE;
+    late->came_to_leader =
+        late->finalizes && placement_driver_is_current(service->driver, now_us(service));
     if (placement_admin_takes_id(request.what)) mark_if_duplicate(late, id);
     placement_driver_admin_once(service->driver, id, &request, now_us(service), admin_done, late);
 }
@@ -534,7 +549,7 @@ static void serve_control(void *ctx, struct rpc_call *call, struct slice bytes) 
     placement_driver_name_job(service->driver,
                               placement_caller_of(call, &service->arena).connection, &request);
     struct admin_call *late = MEMORY_NEW(struct admin_call);
-    *late = (struct admin_call){service->driver, call, record};
+    *late = (struct admin_call){.driver = service->driver, .call = call, .record = record};
     const struct placement_request_id id = placement_request_id_from_proto(message->id);
     if (placement_control_takes_id(&request)) mark_if_duplicate(late, id);
     placement_driver_control_once(service->driver, id, &request, now_us(service), control_done,

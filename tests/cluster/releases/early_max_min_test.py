@@ -1,8 +1,10 @@
 #!/usr/bin/python3
-"""Release 0.3.0 cannot read max and min, so they are refused until its upgrade is finalized."""
+"""Release 0.3.0 cannot read max and min, so they are refused until its upgrade is finalized.
+The audit log does not tell of each attempt that finalizing takes."""
 
 # Takes about 9 s.
 
+import pathlib
 import sys
 import unittest
 
@@ -27,6 +29,8 @@ class MaxAndMin(unittest.TestCase):
                                     "--timeout-ms", "50000"])
 
             servers.drop_security_options()
+            audit = pathlib.Path(servers.path("audit"))
+            servers.placement.arguments += ["--audit-log", str(audit)]
             servers.start().wait_led()
             for words in CALLS:
                 code, _, error = run(words)
@@ -35,6 +39,8 @@ class MaxAndMin(unittest.TestCase):
             finalize = ["admin", "upgrade", "finalize", "--placement", servers.placement_address]
             cluster.wait_until("it is finalized", lambda: cluster.run(finalize)[0] == 0, 60, 0.2)
             cluster.wait_until("all are done", lambda: all(run(words)[0] == 0 for words in CALLS))
+            cluster.wait_until("it is audited", lambda: "outcome=ok" in audit.read_text().lower())
+            self.assertNotIn("outcome=busy", audit.read_text().lower())
 
 
 if __name__ == "__main__":
