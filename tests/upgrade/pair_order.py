@@ -75,6 +75,9 @@ def pair(options: Any) -> Iterator[str]:
     with contextlib.ExitStack() as stack:
         sites = Pair(stack, options.release)
         upgrade(sites.west)
+        cluster.wait_until("the follower has found placement again", lambda: any(
+            router["kind"] == "standby"
+            for router in sites.west.admin("upgrade", "status")["routers"]), PATIENCE_S, 0.2)
         finalize(sites.west, refusal="standby's follower")
         finalize(sites.west, "--allow-old-routers")
         sites.expect_refusal()
