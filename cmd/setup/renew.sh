@@ -124,5 +124,5 @@ elif [ -n "$text" ]; then
     put "$work/next" "$original"
 fi
 [ -e "$file.new" ] || exit 0
-echo "Keeping $file, whose edits could not be merged. Repeat them in $file.new, and rename that over it. To keep yours as it is, delete the new one."
+echo "Keeping $file, whose edits could not be merged: they touch what has changed, or were made under 0.6.0 or older, which kept no originals. Repeat them in $file.new, and rename that over it. To keep yours as it is, delete the new one."
 exit 3

@@ -123,7 +123,8 @@ void setup_update(struct setup *setup) {
     if (count_files(setup, refuse_incomplete) > 0) return;
     (void)umask(0077); /* as private as the folder's other files */
     if (count_files(setup, update) > 0)
-        setup_fail(setup, STATUS_EXISTS,
-                   "some edits could not be merged: settle the files named above, and run the "
-                   "command again");
+        setup_fail(
+            setup, STATUS_EXISTS,
+            "some edits could not be merged: settle each file that has a NAME.new beside it, "
+            "and run the command again");
 }

@@ -189,7 +189,8 @@ void placement_upgrade_print(const struct placement_upgrade *upgrade, struct buf
     print_routers(upgrade, lines);
     if (upgrade->may_have_standby)
         buf_printf(lines, "a continuous backup does not tell whether a standby is behind: restart "
-                          "it with the new binary, and let it read standby/ at its target\n");
+                          "it with the new binary. If this line stays, let it read standby/ at its "
+                          "target\n");
     if (upgrade->standby_behind) {
         placement_upgrade_explain_standby(upgrade, lines);
         buf_printf(lines, "\n");

@@ -139,8 +139,7 @@ enum status rpc_listen_resolve(const char *listen, struct buf *error,
     }
     const enum status status = look_up(address.host, &addresses, &problem);
     if (status != STATUS_OK) {
-        buf_printf(error, "cannot listen on '%s': %s; an address looks like 127.0.0.1:7001", listen,
-                   problem);
+        buf_printf(error, "cannot listen on '%s': %s; is the host name correct?", listen, problem);
         return status;
     }
     drop_family_if_lacking(&addresses, AF_INET6);
