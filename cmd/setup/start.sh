@@ -187,7 +187,7 @@ become_standby() {
 }
 
 require_merged() {
-    [ -z "$unmerged" ] || fail "some edits could not be merged: settle each file in $units that has a NAME.new beside it, and run this again"
+    [ -z "$unmerged" ] || fail "some edits could not be merged: settle the files named above, and run this again"
 }
 
 update_units() {

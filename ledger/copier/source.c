@@ -79,6 +79,9 @@ enum ledger_step ledger_step_replay(struct ledger_copier *copier, struct ledger_
         ledger_vanished_begin(&copier->vanished, &job->claim, &copier->survey);
     if (!ledger_vanished_poll(&copier->vanished)) return LEDGER_STEP_WAIT;
     if (copier->vanished.count > 0) object_to_moment(copier, job);
+    /* The history does not tell what a recovery has lost, or which drop a consent gives up. */
+    job->loses_nothing = copier->vanished.is_searched && !job->claim.found.is_torn &&
+                         !copier->link->config.accepts_damage;
     ledger_vanished_done(&copier->vanished);
     return copier->refusal.len > 0 ? ledger_step_give_up(copier, job) : LEDGER_STEP_NEXT;
 }
@@ -133,10 +136,12 @@ enum ledger_step ledger_step_write(struct ledger_copier *copier, struct ledger_j
         (is_new_copy || copier->survey.lacking_transfers > 0))
         ledger_link_note(
             copier->link,
-            "the ledger %.*s gets its transfers up to that moment. Any later ones "
-            "that have left no row here are lost, and a repeat would book them anew. "
-            "Data that was redacted since may be back; redact those accounts once more",
-            LEDGER_SLICE(job->claim.ledger));
+            "the ledger %.*s gets its transfers up to that moment. %sData that was redacted since "
+            "may be back; redact those accounts once more",
+            LEDGER_SLICE(job->claim.ledger),
+            job->loses_nothing ? ""
+                               : "Any later ones that have left no row here are lost, and a repeat "
+                                 "would book them anew. ");
     return LEDGER_STEP_NEXT;
 }
 

@@ -74,6 +74,7 @@ struct ledger_job {
     uint64_t checksum;       /* of the source; 0 until it has been read */
     uint64_t fenced_at;      /* no call has written since; 0: no fence has met an account */
     bool is_committed;       /* its marker says that the books are not whole */
+    bool loses_nothing;      /* REPLAY has shown that no later transfer is gone */
     /* What CLAIM, COMMIT and OPEN store in the catalog entry. NULL: nothing. */
     const struct ledger_traces *claimed_traces, *committed_traces, *opened_traces;
 };

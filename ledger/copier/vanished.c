@@ -312,7 +312,8 @@ void ledger_vanished_begin(struct ledger_vanished *vanished, const struct ledger
     const bool has_history = config->history.replay && config->moment < claim->found_at;
     ledger_vanished_done(vanished);
     *vanished =
-        (struct ledger_vanished){.claim = claim,
+        (struct ledger_vanished){.is_searched = has_history,
+                                 .claim = claim,
                                  .survey = survey,
                                  .phase = has_history ? LEDGER_VANISHED_LIST : LEDGER_VANISHED_OVER,
                                  .replay = {claim->span, config->moment, claim->found_at},
@@ -324,6 +325,7 @@ void ledger_vanished_begin(struct ledger_vanished *vanished, const struct ledger
 bool ledger_vanished_poll(struct ledger_vanished *vanished) {
     while (vanished->phase != LEDGER_VANISHED_OVER)
         if (!run_phase(vanished)) return false;
+    vanished->is_searched &= !vanished->replay.has_gap;
     if (vanished->replay.has_gap && vanished->count == 0)
         ledger_link_note(vanished->claim->link,
                          "ledger %.*s: some of its history since that moment is not known. If a "

@@ -41,6 +41,7 @@ struct ledger_marking {
 /* Zeroed, or used before. It must not move. */
 struct ledger_vanished {
     uint64_t count;
+    bool is_searched; /* there is a history, and it has shown no gap */
     /* ---- private ---- */
     const struct ledger_claim *claim;
     const struct ledger_survey *survey;

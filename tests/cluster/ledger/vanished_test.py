@@ -75,7 +75,7 @@ class Vanished(Books):
         self.delete()
         moment = self.advised(self.go_back(self.early, code=1))
         self.assertEqual(list(self.db.scan(prefix_of("back"))), [])
-        self.go_back(moment)
+        self.assertNotIn("are lost", self.go_back(moment))
         self.expect_paid_once()
         self.go_back(self.early)  # nothing is lost any more
         self.expect_paid_once()
