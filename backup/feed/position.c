@@ -164,9 +164,11 @@ static void on_reply(void *ctx, const struct control_reply *reply) {
     struct backup_position *position = ctx;
     position->calling = false;
     buf_clear(&position->text);
-    if (position->awaits_copies && control_has_forgotten(reply, position->acquired_ts)) {
-        position->op = CONTROL_LIST; /* it has delivered nothing, so it may begin again */
-        position->existed = position->awaits_copies = false;
+    /* Only a feed that this run has created is known to have delivered nothing. */
+    if (position->awaits_copies && !position->existed &&
+        control_has_forgotten(reply, position->acquired_ts)) {
+        position->op = CONTROL_LIST;
+        position->awaits_copies = false;
         position->generation = 0;
     } else if (reply->status != STATUS_OK) {
         explain(position, reply);

@@ -12,7 +12,7 @@ static struct {
     struct history_hold hold; /* exists once its generation is above 0 */
     struct buf note;
     enum status refusal;
-    bool loses_moves, awaits_copies;
+    bool loses_moves, awaits_copies, forgets;
     uint32_t cluster_version;
     struct control_request request;
     control_done_fn *reply;
@@ -50,6 +50,13 @@ static void serve_call(void) {
     world.reply = NULL;
     enum status status = world.request.op == CONTROL_LIST ? STATUS_OK : world.refusal;
     if (world.loses_moves && world.request.op == CONTROL_MOVE) status = STATUS_TIMEOUT;
+    if (world.forgets && world.request.op == CONTROL_MOVE) {
+        world.forgets = false;
+        world.hold.generation = 0;
+        reply(world.reply_ctx,
+              &(struct control_reply){.status = STATUS_NOT_FOUND, .dropped_ts = 1});
+        return;
+    }
     if (status == STATUS_OK) apply(&world.request);
     reply(world.reply_ctx, &(struct control_reply){.status = status,
                                                    .facts.now_ts = 20,
@@ -371,6 +378,19 @@ Test(feed, a_new_one_waits_until_the_nodes_know_it) {
     world.awaits_copies = false;
     pass(4 * MARK_US);
     cr_assert(backup_feed_report(world.feed).started);
+}
+
+/* An earlier run may have delivered a part of the scan, or changes without a mark. */
+Test(feed, only_the_run_that_created_it_takes_a_forgotten_hold_again) {
+    world.cluster_version = feature_version(FEATURE_RESTORED_PLACEMENT);
+    world.forgets = true;
+    start();
+    pass(4 * MARK_US);
+    cr_assert(backup_feed_report(world.feed).started);
+    world.forgets = true;
+    start();
+    pass(4 * MARK_US);
+    expect_end(STATUS_NOT_FOUND, "was dropped");
 }
 
 /* As after an unsafe recovery that was given up. */
