@@ -16,7 +16,7 @@ struct call {
     size_t head_bytes; /* before the rows */
     uint64_t due_us;   /* UINT64_MAX: the router has it */
     struct buf why;    /* its last attempt failed */
-    bool one_range, asks_time, is_record;
+    bool one_range, asks_time, is_record, is_guarded;
     bool has_answer; /* an enum range_import_answer */
     uint64_t to_node;
     struct backup_answers *answers;
@@ -48,6 +48,11 @@ void backup_sender_done(struct backup_sender *sender) {
     sender->count = sender->open_imports = 0;
 }
 
+/* A guard makes a write cross ranges, at over three times the work. */
+bool backup_sender_guards_all(const struct backup_sender *sender) {
+    return sender->state->config.existing == BACKUP_EXISTING_OVERWRITE || sender->has_met_key;
+}
+
 void backup_sender_add(struct backup_sender *sender, const struct backup_send *send) {
     struct call *call = MEMORY_NEW(struct call);
     *call = (struct call){.sender = sender,
@@ -58,6 +63,8 @@ void backup_sender_add(struct backup_sender *sender, const struct backup_send *s
                           .one_range = send->one_range,
                           .asks_time = send->asks_time,
                           .is_record = send->is_record,
+                          .is_guarded = sender->state->record.key.len > 0 &&
+                                        (send->is_record || backup_sender_guards_all(sender)),
                           .has_answer = sender->state->claimant || sender->state->is_increment ||
                                         send->table.number,
                           .to_node = send->to_node,
@@ -179,6 +186,13 @@ static void on_overtaken(struct call *call) {
     call_free(call);
 }
 
+/* The key that is in the way may be a successor's. Only a guard can tell. */
+static void repeat_with_guard(const struct call *call) {
+    call->sender->has_met_key = true;
+    backup_sender_add(call->sender, &(struct backup_send){.op = ROUTER_WRITE,
+                                                          .rows = slice_from_buf(&call->bytes)});
+}
+
 static void on_served(struct call *call, const struct router_reply *reply) {
     struct backup_sender *sender = call->sender;
     if (call->asks_time) {
@@ -196,6 +210,8 @@ static void on_served(struct call *call, const struct router_reply *reply) {
     if (result == TXN_REFUSED_EXISTS && sender->state->config.existing == BACKUP_EXISTING_KEEP)
         backup_sender_add(
             sender, &(struct backup_send){.op = ROUTER_GET, .rows = slice_from_buf(&call->bytes)});
+    else if (result == TXN_REFUSED_EXISTS && sender->state->record.key.len > 0 && !call->is_guarded)
+        repeat_with_guard(call);
     else if (reply->row_count > 0 || result == TXN_REFUSED_EXISTS)
         backup_restoring_fail(sender->state, STATUS_EXISTS,
                               "the prefix to restore into is not empty; choose another with "
@@ -292,9 +308,8 @@ static void submit_write(struct call *call) {
                                   state->record.value.len > 0 ? TXN_GUARD_EQUALS : TXN_GUARD_ABSENT,
                               .key = slice_from_buf(&state->record.key),
                               .value = slice_from_buf(&state->record.value)};
-    struct txn_command command = {.request_id = slice_make(id, sizeof id),
-                                  .guard_count = guard.key.len > 0,
-                                  .guards = &guard};
+    struct txn_command command = {
+        .request_id = slice_make(id, sizeof id), .guard_count = call->is_guarded, .guards = &guard};
     add_all_ops(&command, call);
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
     /* No row has a reserved key: prefix.c has rehearsed their lengths. */

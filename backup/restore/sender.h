@@ -16,6 +16,7 @@ struct backup_sender {
      * So failures halve the number of imports that the router has at once, as TCP does. */
     uint32_t open_imports;
     double import_window; /* 0: none has failed, and there is no bound */
+    bool has_met_key;     /* where the destination should have been empty */
 };
 
 /* What some imports have brought. It must outlive them, or their sender. */
@@ -29,7 +30,7 @@ struct backup_answers {
 
 /*   IMPORT  `rows` into [start, end)
  *   SPLIT   at `start`
- *   WRITE   the keys and values of `rows`, if the state's `record` is still as it says
+ *   WRITE   the keys and values of `rows`; see backup_sender_guards_all
  *   GET     the keys of `rows`, and then WRITE those that are missing
  *   SCAN    [start, end), which must be empty, unless it only `asks_time` */
 struct backup_send {
@@ -49,6 +50,8 @@ struct backup_send {
 void backup_sender_init(struct backup_sender *sender, struct backup_restoring *state);
 void backup_sender_done(struct backup_sender *sender);
 void backup_sender_add(struct backup_sender *sender, const struct backup_send *send);
+/* Whether every WRITE demands that the state's `record` is unchanged. The record's own all do. */
+bool backup_sender_guards_all(const struct backup_sender *sender);
 void backup_sender_tick(struct backup_sender *sender); /* submits what is due */
 /* Whether all calls up to this number have succeeded. */
 bool backup_sender_passed(const struct backup_sender *sender, uint64_t number);

@@ -11,6 +11,7 @@
 #define FORMAT 1U
 #define LIFETIME_TS ((UINT64_C(24) * 3600 * 1000) << MVCC_TS_COUNTER_BITS)
 #define RENEWAL_US (UINT64_C(600) * 1000000)
+#define UNGUARDED_RENEWAL_US UINT64_C(1000000) /* only by that does a run notice its successor */
 
 #define WAY_OUT                                                                             \
     "add --abandon to give it up; its keys then stay, unless you delete them first or add " \
@@ -81,11 +82,13 @@ static void continue_run(struct backup_unfinished *unfinished, const struct reco
     struct backup_restore_config *config = &state->config;
     config->at = (struct backup_window){record->moment_ts, record->moment_ts};
     state->report.continued_ts = record->moment_ts;
-    unfinished->existing = (enum backup_existing)record->existing;
+    /* A run that refuses existing keys stores the record only after it has found none. */
+    if (config->existing != BACKUP_EXISTING_REFUSE)
+        unfinished->existing = (enum backup_existing)record->existing;
     unfinished->at_checksum = record->at_checksum;
     /* The destination was empty when the first run began. */
-    state->fills_own = config->existing == BACKUP_EXISTING_REFUSE &&
-                       unfinished->existing == BACKUP_EXISTING_REFUSE;
+    state->fills_own =
+        config->existing == BACKUP_EXISTING_REFUSE && record->existing == BACKUP_EXISTING_REFUSE;
     if (state->fills_own) config->existing = BACKUP_EXISTING_KEEP;
 }
 
@@ -161,8 +164,10 @@ bool backup_unfinished_store(struct backup_unfinished *unfinished) {
 }
 
 void backup_unfinished_renew(struct backup_unfinished *unfinished) {
+    const struct backup_sender *sender = unfinished->sender;
+    const uint64_t pause_us = backup_sender_guards_all(sender) ? RENEWAL_US : UNGUARDED_RENEWAL_US;
     if (unfinished->stage == BACKUP_RECORD_STORED &&
-        unfinished->sender->state->now_us >= unfinished->stored_us + RENEWAL_US)
+        sender->state->now_us >= unfinished->stored_us + pause_us)
         store(unfinished);
 }
 

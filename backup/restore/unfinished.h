@@ -7,8 +7,9 @@
  *
  * An erasure waits for each reserved row in which its prefix occurs, so the row has no key's text.
  *
- * 1. Every write of a run is guarded by the record's value. So a run writes nothing more once
- *    another has taken the record over, or has deleted it.
+ * 1. A write that may replace keys is guarded by the record's value. So a run replaces no key once
+ *    another has taken the record over, or has deleted it. A run that only inserts keys learns of
+ *    that when it renews the record, once a second.
  * 2. A run takes over only a record of its own source and moment.
  * 3. A record that no run has stored for 24 hours binds nobody. */
 #ifndef FLOTILLA_BACKUP_RESTORE_UNFINISHED_H
@@ -27,7 +28,7 @@ struct backup_unfinished {
         BACKUP_RECORD_STORED,
         BACKUP_RECORD_DELETING,
     } stage;
-    enum backup_existing existing; /* these two are of the first run */
+    enum backup_existing existing; /* these two are for the record */
     uint64_t at_checksum;
     uint64_t stored_us;
 };

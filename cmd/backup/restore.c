@@ -175,8 +175,8 @@ static void explain_remains(const struct run *run, const struct backup_restore_r
     if (report->is_recorded && report->status != STATUS_EXISTS)
         buf_printf(error,
                    ". Some keys may have been written; to complete them, run the same command "
-                   "again within 24 hours. It goes on as with --at %" PRIu64,
-                   report->at_ts);
+                   "again within 24 hours%s. It goes on as with --at %" PRIu64,
+                   run->options->abandon ? ", but without --abandon" : "", report->at_ts);
     else if (run->prefix.len > 0)
         buf_printf(error,
                    ". Some keys may have been written; to complete them, run the command again "

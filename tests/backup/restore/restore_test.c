@@ -457,6 +457,20 @@ Test(backup_restore, missing_keys_yield_to_a_write_at_any_step) {
 
 #define AGE SLICE_LITERAL("-10m")
 
+static void kill_before_first_key(void) {
+    site.stalls = true;
+    site_begin();
+    do
+        cr_assert(site_turn());
+    while (!site.report.begun);
+    site_begin();
+    for (int turns = 0; turns < 100; turns++) { /* until its requests have timed out */
+        solo.now_us += 1000;
+        router_tick(site.config.router, solo.now_us);
+    }
+    site.stalls = false;
+}
+
 /* The run for moment 2 has stored its record, and no key. The backup has moment 3 as well. */
 static void interrupt_prefix(uint32_t cluster_version) {
     back_up_letters();
@@ -466,17 +480,8 @@ static void interrupt_prefix(uint32_t cluster_version) {
     site.config.prefix = SLICE_LITERAL("h");
     site.config.at = (struct backup_window){2, 2};
     site.config.at_text = AGE;
-    site.stalls = true;
-    site_begin();
-    while (!site.report.begun)
-        cr_assert(site_turn());
+    kill_before_first_key();
     site.config.at = (struct backup_window){3, 3};
-    site_begin();                               /* kills it */
-    for (int turns = 0; turns < 100; turns++) { /* until its requests have timed out */
-        solo.now_us += 1000;
-        router_tick(site.config.router, solo.now_us);
-    }
-    site.stalls = false;
 }
 
 Test(backup_restore, the_same_age_continues_a_prefix_at_its_first_moment) {
@@ -490,6 +495,15 @@ Test(backup_restore, the_same_age_continues_a_prefix_at_its_first_moment) {
     site.config.existing = BACKUP_EXISTING_OVERWRITE;
     expect_run(STATUS_OK, "");
     cr_assert_str_eq(solo_value("h"), "h3");
+}
+
+Test(backup_restore, a_run_that_found_the_prefix_empty_goes_on_whatever_the_run_before_it_was) {
+    site.config.existing = BACKUP_EXISTING_OVERWRITE;
+    interrupt_prefix(CLUSTER_VERSION_NEWEST);
+    site.config.existing = BACKUP_EXISTING_REFUSE;
+    kill_before_first_key();
+    solo_write(solo_put("h", "h1"));
+    expect_run(STATUS_OK, "");
 }
 
 Test(backup_restore, an_unfinished_prefix_is_forgotten_after_a_day) {

@@ -48,8 +48,8 @@ class InterruptedPrefix(unittest.TestCase):
         return collections.Counter(value for key, (value, _) in stored_rows(self.c).items()
                                    if key.startswith(b"out/"))
 
-    def stop_halfway(self) -> Any:
-        process = cluster.Process("restore", self.c.directory, self.command())
+    def stop_halfway(self, *options: Any) -> Any:
+        process = cluster.Process("restore", self.c.directory, self.command(*options))
         self.addCleanup(lambda: process.child and process.kill())
         with locked(self.c.router_address, "out/1500"), locked(self.c.router_address, "out/2500"):
             process.launch()
@@ -71,8 +71,13 @@ class InterruptedPrefix(unittest.TestCase):
         self.assertNotIn("continuing", self.restore("--overwrite"))
         self.assertEqual(self.restored(), {b"new": KEYS, b"old": 1})
 
-    def test_a_run_that_was_abandoned_writes_no_more(self) -> None:
-        first = self.stop_halfway()
+    def test_a_run_that_was_abandoned_inserts_no_more(self) -> None:
+        self.check_abandoned(self.stop_halfway())
+
+    def test_a_run_that_was_abandoned_overwrites_no_more(self) -> None:
+        self.check_abandoned(self.stop_halfway("--overwrite"))
+
+    def check_abandoned(self, first: Any) -> None:
         self.back_up("new")
         self.restore("--abandon", "--overwrite")
         first.resume()
