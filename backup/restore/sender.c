@@ -193,6 +193,16 @@ static void repeat_with_guard(const struct call *call) {
                                                           .rows = slice_from_buf(&call->bytes)});
 }
 
+static void refuse_keys(struct backup_restoring *state) {
+    const bool are_of_earlier_run = state->record.value.len > 0 && !state->report.begun;
+    backup_restoring_fail(state, STATUS_EXISTS, "the prefix to restore into is not empty; %s",
+                          are_of_earlier_run
+                              ? "it has the keys of an unfinished restore, so delete them, or "
+                                "replace them with --overwrite"
+                              : "choose another with --into, add the keys that it lacks with "
+                                "--missing-only, or replace its keys with --overwrite");
+}
+
 static void on_served(struct call *call, const struct router_reply *reply) {
     struct backup_sender *sender = call->sender;
     if (call->asks_time) {
@@ -213,10 +223,7 @@ static void on_served(struct call *call, const struct router_reply *reply) {
     else if (result == TXN_REFUSED_EXISTS && sender->state->record.key.len > 0 && !call->is_guarded)
         repeat_with_guard(call);
     else if (reply->row_count > 0 || result == TXN_REFUSED_EXISTS)
-        backup_restoring_fail(sender->state, STATUS_EXISTS,
-                              "the prefix to restore into is not empty; choose another with "
-                              "--into, add the keys that it lacks with --missing-only, or "
-                              "replace its keys with --overwrite");
+        refuse_keys(sender->state);
     else if (result != TXN_DONE && !(result == TXN_REFUSED_WORK && send_in_halves(call)))
         backup_restoring_fail(sender->state, STATUS_INVALID, "the cluster has refused a write: %s",
                               txn_result_text(result));

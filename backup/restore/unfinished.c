@@ -126,14 +126,12 @@ bool backup_unfinished_recall(struct backup_unfinished *unfinished) {
         unfinished->stage = BACKUP_RECORD_READING;
     }
     if (unfinished->sender->count > 0) return false;
-    if (unfinished->stage == BACKUP_RECORD_READING && state->record.value.len > 0) {
-        if (!config->abandons && state->record.age_ts < LIFETIME_TS)
-            judge(unfinished);
-        else if (!config->only_recalls)
-            send_value(unfinished, SLICE_EMPTY);
-    }
+    /* A record that binds nobody stays until this run stores its own, since it may be refused. */
+    if (unfinished->stage == BACKUP_RECORD_READING && state->record.value.len > 0 &&
+        !config->abandons && state->record.age_ts < LIFETIME_TS)
+        judge(unfinished);
     unfinished->stage = BACKUP_RECORD_RECALLED;
-    return unfinished->sender->count == 0 && !state->report.over;
+    return !state->report.over;
 }
 
 /* ---- writing ---- */

@@ -10,7 +10,7 @@
  * 1. A write that may replace keys is guarded by the record's value. So a run replaces no key once
  *    another has taken the record over, or has deleted it. A run that only inserts keys learns of
  *    that when it renews the record, once a second.
- * 2. A run takes over only a record of its own source and moment.
+ * 2. Without --abandon, a run takes over only a record of its own source and moment.
  * 3. A record that no run has stored for 24 hours binds nobody. */
 #ifndef FLOTILLA_BACKUP_RESTORE_UNFINISHED_H
 #define FLOTILLA_BACKUP_RESTORE_UNFINISHED_H

@@ -65,6 +65,7 @@ class InterruptedPrefix(unittest.TestCase):
         newer = "--at", self.backup.newest()
         self.assertIn(f"--at {moment}", self.restore(*newer, "--overwrite", code=1))
         self.assertIn("--abandon", self.restore(prefix="in/1", code=1))
+        self.assertIn("delete them", self.restore(*newer, "--abandon", code=1))
         self.assertIn("continuing", self.restore())
         self.assertEqual(self.restored(), {b"old": KEYS + 1})
         self.assertIn("is not empty", self.restore(code=1))
