@@ -108,16 +108,18 @@ static void drop_family_if_lacking(struct rpc_listen_addresses *addresses, sa_fa
 /* A resolver that is not ready can give any error, even that the name does not exist. */
 static enum status look_up(struct slice name, struct rpc_listen_addresses *addresses,
                            const char **ret_problem) {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
     char host[ADDRESS_BYTES_MAX + 1] = {0};
     memcpy(host, name.data, name.len);
+    const bool is_numeric = strspn(host, "0123456789.") == name.len; /* so it cannot be a name */
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM,
+                                   .ai_flags = is_numeric ? AI_NUMERICHOST : 0};
     char *zone = strstr(host, "%25"); /* as in a URI */
     if (zone && zone[3]) memmove(zone + 1, zone + 3, strlen(zone + 3) + 1);
     int code = getaddrinfo(host, NULL, &hints, &found);
     if (code != 0) {
-        *ret_problem = gai_strerror(code);
-        return STATUS_UNAVAILABLE;
+        *ret_problem = is_numeric ? "that is not an IP address" : gai_strerror(code);
+        return is_numeric ? STATUS_INVALID : STATUS_UNAVAILABLE;
     }
     bool fits = true;
     for (const struct addrinfo *at = found; at && fits; at = at->ai_next)
