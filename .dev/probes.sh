@@ -62,9 +62,11 @@ signs_of() { # package
 }
 
 has_part_of_clang() { # sanitizers, or a program of LLVM
+    local resources
     command -v clang || return
     if [[ $1 == sanitizers ]]; then
-        find -L "$(clang -print-resource-dir)/lib" -name 'libclang_rt.asan*' | grep .
+        resources=$(clang -print-resource-dir) || return
+        find -L "$resources/lib" -name 'libclang_rt.asan*' | grep .
     else
         command -v "$(clang "-print-prog-name=$1")"
     fi

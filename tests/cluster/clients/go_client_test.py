@@ -53,14 +53,15 @@ class GoClient(unittest.TestCase):
 
     def test_the_manuals_program_builds_outside_the_checkout_in_module_mode(self):
         """Debian's sources stand in for downloads, without the modules that their tests use.
-        They stay where they are, because Go's cache goes by a package's path."""
+        They stay where they are, because Go's cache goes by a package's path. Debian generates
+        parts of them anew, so they may need a newer language than their go.mod says."""
+        toolchain = subprocess.check_output(["go", "env", "GOVERSION"], text=True)
+        language = ".".join(toolchain.split()[0].removeprefix("go").split(".")[:2])
         lines = ["module outside", "go 1.19", f"require {MODULE} v0.0.0",
                  f'replace {MODULE} => "{ROOT}/clients/go"']
         replaced = {}
         for number, name in enumerate(name for name in DEPENDENCIES if (DEBIAN / name).exists()):
             original, bare = DEBIAN / name / "go.mod", self.directory / f"{number}.mod"
-            text = original.read_text() if original.exists() else ""
-            language = text.partition("\ngo ")[2].partition("\n")[0] or "1.19"
             bare.write_text(f"module {name}\ngo {language}\n")
             replaced[str(original)] = str(bare)
             lines.append(f"replace {name} => {DEBIAN / name}")
