@@ -9,7 +9,7 @@ command_help() {
 Runs the production planner against virtual clusters. Prints for each scenario: operators, bytes
 moved against their lower bound, the spread of replicas, bytes, leaders and load, bytes moved
 for fewer peers, peers per node (fewest, mean, most), time to balance, flaps, and the longest round.
-Ends with one line of JSON; exit code 0 only if all bounds of docs/internals/placement.md hold. A
+Ends with one line of JSON; exit code 0 only if all bounds of tests/placement_sim/main.c hold. A
 full run with 100 nodes takes a few minutes on one processor, and with 1,000 much longer.
 
     --scenario NAME  scale-out, scale-in, rack-loss, zone-loss, hot-spots, unequal-disks,
