@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 
+/* This bounds the agent's memory. Beyond it, reading stops and the cluster keeps the history. */
 #define UPLOADS_MAX 3U
 #define UNLISTED_BATCHES_MAX 64U
 #define BATCH_PIECES_MAX 65536U

@@ -9,6 +9,7 @@
 #include "storage/mvcc.h"
 
 #define BLOCK_BYTES (64u << 10)
+/* Opening a backup reads the manifests from the last summary on, so at most this many. */
 #define SUMMARY_EVERY 256
 #define ERROR_BYTES_MAX 2048
 

@@ -14,6 +14,7 @@
 
 #define POLL_US 100000U
 #define BEAT_US 1000000U
+/* A follower takes over only after this, or two could keep taking an increment from each other. */
 #define MISSED_BEATS_MAX 3U
 #define POLL_BEATS_MAX 2U    /* between two looks at a backup that rests */
 #define STALLED_BEATS_MIN 3U /* it reports that it stands still */

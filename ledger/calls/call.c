@@ -10,6 +10,7 @@
 #include "ledger/rows/marker.h"
 #include "router/reply_text.h"
 
+/* A call that has lost so many races fails as busy and stores nothing, so its client retries. */
 #define WRITES_MAX 16U
 #define OVERTAKEN_PAUSE_US 20000U
 #define TEXT_BYTES_MAX 1024U

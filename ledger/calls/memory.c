@@ -9,6 +9,7 @@
 #include "storage/mvcc.h"
 
 #define LEDGER_SLOTS 1024U
+/* For the accounts whose terms differ from their ledger's usual ones. */
 #define EXCEPTION_SLOTS 8192U
 #define VOTES_MAX 16U
 /* A wrong guess costs a write in vain, and a right one saves a read. */

@@ -3,6 +3,7 @@
 #include "ledger/rows/catalog.h"
 
 #define RETRY_AFTER_US 250000U
+/* Of the directory's first accounts, one must exist and not be importing to allow a decline. */
 #define ACCOUNTS_SAMPLED 32U
 #define TRACE_ID SLICE_LITERAL("flotilla:discarded") /* it is stored */
 
