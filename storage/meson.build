@@ -10,6 +10,7 @@ storage_sources = files(
   'metrics.c',
   'moment_text.c',
   'mvcc.c',
+  'mvcc_walk.c',
   'raft_log.c',
   'sample.c',
   'shared_log.c',
