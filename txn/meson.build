@@ -2,6 +2,7 @@ txn_sources = files(
   'attempt.c',
   'command.c',
   'command_check.c',
+  'command_traits.c',
   'compare.c',
   'evaluate.c',
   'evaluation.c',
