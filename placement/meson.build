@@ -4,6 +4,7 @@ placement_sources = files(
   'messages.c',
   'metrics.c',
   'driver/admin_leaders.c',
+  'driver/admin_operators.c',
   'driver/driver.c',
   'driver/driver_admin.c',
   'driver/driver_apply.c',

@@ -67,6 +67,13 @@ enum status placement_driver_prepare_weight(struct placement_driver *driver,
                                             const struct placement_admin_request *request,
                                             struct placement_command *ret_command) MUST_CHECK;
 
+/* admin_operators.c. Begins the operator that the request asks for, or finds the same one under
+ * way. Unless the status is OK, `driver->text` says what is wrong. */
+
+enum status begin_operator(struct placement_driver *driver,
+                           const struct placement_admin_request *request,
+                           uint64_t *ret_id) MUST_CHECK;
+
 /* driver_control.c */
 
 /* placement_driver_control, with an id for the command that it may propose. */
