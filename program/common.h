@@ -88,7 +88,7 @@ bool common_is_data_directory(const char *path); /* a process of ours keeps its 
 /* One line on standard output; frees the object. */
 void common_print_json_take(cJSON *object);
 
-const char *common_version(void); /* from the tag: program/version.sh */
+const char *common_version(void); /* from the tree: program/version.sh */
 /* A line for each library that matters: its version, and whether it is the system's or what
  * `./dev libraries` has built. */
 const char *common_libraries(void);
