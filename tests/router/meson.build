@@ -41,6 +41,7 @@ test_sources = files(
   'core/scan_ahead_test.c',
   'core/slow_node_test.c',
   'admission/queue_test.c',
+  'interactive/interactive_locks_test.c',
   'interactive/interactive_rules_test.c',
   'interactive/router_interactive_test.c',
   '../range/harness/cluster_locks.c',

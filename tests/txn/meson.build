@@ -1,7 +1,7 @@
 test_sources = files('command_test.c', 'evaluate_test.c', 'fence_test.c', 'harness.c', 'model_test.c', 'number_test.c',
   'shared_locks_test.c', 'sweep_test.c', 'transaction_test.c')
 test_sources += files('formats_test.c', 'lock_table_test.c', 'phases_test.c', 'wait_queue_test.c')
-test_sources += files('group_test.c', 'journal_test.c', 'part_rows_test.c')
+test_sources += files('group_guards_test.c', 'group_test.c', 'journal_test.c', 'part_rows_test.c')
 test_sources += files('account_test.c', 'cache_loan_test.c', 'dead_spans_test.c', 'newest_cache_test.c', 'short_form_test.c')
 test_sources += files('version_guards_test.c')
 if test_sources.length() > 0
