@@ -75,8 +75,7 @@ def parse_arguments(words=None):
     parser.add_argument("--other-build", type=os.path.abspath, metavar="BINARY",
                         help="as --previous, for this version with other libraries")
     parser.add_argument("--publish", action="store_true",
-                        help="write the tables that were measured whole into docs/performance.md, and the "
-                        "headline into README.md too")
+                        help="write the tables that were measured whole into docs/performance.md")
     parser.add_argument("--large-keys", type=int,
                         help="of YCSB and the snapshot scan; default 1000000, and 100000 with --quick "
                         "or --rows headline")
@@ -408,7 +407,6 @@ def publish(pieces, settings):
     if panels := headline.panels_of(rounds):
         sections.pop("forms", None)  # the headline has its rows
         sections["headline"] = headline.section(panels, machine(), plain, manual.PAGE.parent)
-        manual.README.write_text(headline.with_readme_table(manual.README.read_text(), panels, machine(), plain))
     for name, text in sections.items():
         manual.publish(f"compare {name}", command, text, manual.PAGE,
                        f"Each figure is the median of {len(rounds)} rounds of {settings.seconds} seconds.")

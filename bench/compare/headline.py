@@ -1,4 +1,4 @@
-"""The tables of README.md and docs/performance.md and the chart, from rows.HEADLINE."""
+"""The first table of docs/performance.md and its chart, from rows.HEADLINE."""
 
 import html
 import pathlib
@@ -8,7 +8,7 @@ from typing import Any
 import manual
 import report
 from floors import markdown_table
-from rows import HEADLINE, README_ROWS, Row
+from rows import HEADLINE, Row
 
 PICTURE = "performance.svg"
 COLORS = {"flotilla": "#2f81f7", "postgresql": "#d9822b", "etcd": "#8c959f"}
@@ -86,11 +86,3 @@ def section(panels: list[Panel], machine: Mapping[str, str], settings: Mapping[s
     (folder / PICTURE).write_text(chart(panels), encoding="utf-8")
     return (f"![Bars for the figures in the table below]({PICTURE})\n\n"
             + table(panels, machine, settings))
-
-
-def with_readme_table(readme: str, panels: list[Panel], machine: Mapping[str, str],
-                      settings: Mapping[str, Any]) -> str:
-    """Keeps the rows that other benchmarks have added below these."""
-    lines = table(panels[:README_ROWS], machine, settings).splitlines()
-    lines += manual.readme_lines(readme)[len(lines):]
-    return manual.with_section(readme, manual.README_MARK, "\n".join(lines))

@@ -175,10 +175,6 @@ def publish(table: Table, rows: Sequence[Row], options: argparse.Namespace) -> N
         f"ledger {table.name}", manual.this_command("ledger"), markdown(rows),
         rounds=f"The ledger has {table.accounts:,} accounts{history}. Each figure is the median of "
         f"{options.rounds} rounds of {options.seconds} seconds.")
-    if table.history:
-        manual.publish_readme_row(
-            [f"A ledger's transfers: single calls in {rows[0].ranges()}, with syncs "
-             f"{slow_syncs.DELAY_MS} ms slower †", *rows[0].rates(), "–"])
 
 
 def report(options: argparse.Namespace, data: str) -> int:

@@ -163,7 +163,6 @@ HEADLINE = {title: dataclasses.replace(ROWS[name], text=text) for name, title, t
     ("put-64", "Puts", "Puts with request ids"),
     ("ycsb-c", "Reads", "Reads among {large_keys:,} keys (YCSB C)"),
     ("put-1", "Latency of a put (shorter is better)", "Median latency of a put, one client"))}
-README_ROWS = 4  # the first of those
 # The rows that the last release was published with.
 RELEASED = [ROWS[name]
             for name in ("keyed-hot-64", "payment-64", "purchase-64", "put-64", "ycsb-c", "put-1")]

@@ -24,5 +24,5 @@ ROWS = {row.name: row for row in (
         Bounds(goal=1, more_is_better=True)),
     Row("import", "Loading shuffled rows: `import` against `COPY`", Load(BULK, "import", 1),
         at_least(0.7, 1)),
-    Row("delete", "Deleting them: `delete-span` against `DELETE`", Load(BULK, "delete", 1),
+    Row("delete", "Deleting a span: `delete-span` against `DELETE`", Load(BULK, "delete", 1),
         at_least(0.25, 1)))}

@@ -115,7 +115,8 @@ def main() -> int:
         experiment.say(f"import: {error}")
         return floors.report([], ["import"])
     if options.publish:
-        manual.publish("import", manual.this_command("import"), floors.results_table(figures))
+        own = [figure for figure in figures if figure.name == "ten_times"]  # not against 0.5.0
+        manual.publish("import", manual.this_command("import"), floors.results_table(own))
     return floors.report(figures)
 
 

@@ -45,7 +45,7 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     add("--many-accounts", type=positive, default=5_000_000,
         help="of the table accounts; default 5,000,000")
     add("--publish", action="store_true",
-        help="write the --tables into docs/performance.md, and a row of history into README.md")
+        help="write the --tables into docs/performance.md")
     add("--rounds", type=positive, default=3, help="default 3")
     add("--seconds", type=positive, default=5, help="of each load; default 5")
     add("--accounts", type=positive, default=100_000, help="default 100,000")

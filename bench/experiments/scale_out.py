@@ -72,7 +72,7 @@ def parse_options(words: list[str]) -> argparse.Namespace:
         help="for the picture; default build/benchmarks")
     add("--publish", action="store_true",
         help="write the tables of nodes, isolation, overload, aged and capacity, and the picture, "
-        "into docs/, and the gains of nodes into README.md")
+        "into docs/")
     options = parser.parse_args(words)
     seconds = min(options.seconds, options.overload_seconds, options.isolation_seconds)
     if options.rounds < 1 or seconds < 2:

@@ -152,12 +152,6 @@ def table_of(rounds: dict[str, list[Round]]) -> str:
         for name, its in rounds.items()))
 
 
-def readme_row(rounds: dict[str, list[Round]]) -> list[str]:
-    return [f"{LARGEST} against {SMALLEST.nodes}, under equal CPU quotas: "
-            + ", ".join(KINDS[name].title for name in rounds),
-            ", ".join(gain(its, LARGEST) for its in rounds.values()), "–", "–"]
-
-
 def caveat_of(rounds: dict[str, list[Round]]) -> str:
     """Empty if the quotas decided every rate."""
     idle = [f"{KINDS[name].title} on {shape}" for name, its in rounds.items()
@@ -194,7 +188,5 @@ def measure(options: argparse.Namespace) -> Findings:
     picture = pathlib.Path(options.out, PICTURE)
     picture.parent.mkdir(parents=True, exist_ok=True)
     picture.write_text(subprocess.check_output("gnuplot", input=gnuplot_script(rounds), text=True))
-    if options.publish:
-        manual.publish_readme_row(readme_row(rounds))
     link = f"![The rate of {SMALLEST.nodes} to {LARGEST.nodes} nodes]({PICTURE})"
     return Findings(figures_of(rounds), f"{link}\n\n{table_of(rounds)}{caveat_of(rounds)}")

@@ -1,7 +1,8 @@
 """Puts measured figures into the manual, between the lines `<!-- NAME -->` and `<!-- end -->`.
 
 A published figure is the median of at least three rounds on the production build. Only the large
-trial of size is exempt, because one round of it takes hours."""
+trial of size is exempt, because one round of it takes hours. The README's table is made from the
+published ones. Run this file to make it again without measuring."""
 import argparse
 import os
 import pathlib
@@ -9,14 +10,13 @@ import re
 import shlex
 import sys
 import textwrap
-from collections.abc import Sequence
 
 import cluster
-from floors import markdown_row
+import readme_table
 
 PAGE = pathlib.Path(cluster.ROOT, "docs", "performance.md")
 README = pathlib.Path(cluster.ROOT, "README.md")
-README_MARK = "compare headline"  # of its one table of figures
+README_MARK = "figures"
 ROUNDS_MIN = 3
 
 
@@ -60,6 +60,12 @@ def publish(name: str, command: str, text: str, page: pathlib.Path = PAGE,
     """`rounds` is a sentence about them."""
     section = f"{provenance(command, rounds)}\n\n{text}"
     page.write_text(with_section(page.read_text(), name, section))
+    if page == PAGE:
+        README.write_text(current_readme())
+
+
+def current_readme() -> str:
+    return with_section(README.read_text(), README_MARK, readme_table.table(PAGE.read_text()))
 
 
 def rate(per_s: float) -> str:
@@ -67,23 +73,11 @@ def rate(per_s: float) -> str:
     return f"{float(f'{per_s:.2g}'):,.0f}/s"
 
 
-def readme_lines(readme: str) -> list[str]:
-    """Of its table, with the header."""
-    section = readme.partition(f"<!-- {README_MARK} -->")[2].partition("<!-- end -->")[0]
-    return section.strip().splitlines()
-
-
-def with_readme_row(readme: str, cells: Sequence[str]) -> str:
-    """Replaces the row with the same title up to its colon, or adds one."""
-    lines = {line.partition(":")[0]: line for line in (*readme_lines(readme), markdown_row(cells))}
-    return with_section(readme, README_MARK, "\n".join(lines.values()))
-
-
-def publish_readme_row(cells: Sequence[str]) -> None:
-    README.write_text(with_readme_row(README.read_text(), cells))
-
-
 def this_command(experiment: str) -> str:
     """As it was typed, without --publish and the path of another release."""
     words = shlex.join(["./dev", "bench", experiment, *sys.argv[1:]])
     return re.sub(r"--previous[ =]\S+", "--previous BINARY", words.replace(" --publish", ""))
+
+
+if __name__ == "__main__":
+    README.write_text(current_readme())

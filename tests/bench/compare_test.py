@@ -189,14 +189,6 @@ class Headline(unittest.TestCase):
         self.assertIn("25,000/s", xml.etree.ElementTree.parse(folder / headline.PICTURE).getroot().itertext())
         self.assertIn("<!-- compare headline -->", manual.PAGE.read_text())
 
-    def test_the_readme_gets_the_forms_in_place_of_its_table(self):
-        readme = manual.with_readme_row(manual.README.read_text(), ["Of another benchmark", "1"])
-        text = headline.with_readme_table(readme, headline.panels_of(self.rounds(777, 777, 777)),
-                                          {"PostgreSQL": "15.8", "etcd": "3.4.23"}, SETTINGS)
-        self.assertEqual(text.count("| 780/s | 780/s |"), rows.README_ROWS)
-        self.assertEqual(text.count("| Workload |"), 1)
-        self.assertIn("| Of another benchmark | 1 |", text)
-
 
 class PaymentFloors(unittest.TestCase):
     def test_a_floor_bounds_the_median_of_the_ratios_within_rounds(self):

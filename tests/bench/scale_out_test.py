@@ -5,6 +5,7 @@ import contextlib
 import io
 import pathlib
 import sys
+import tempfile
 import unittest
 import unittest.mock
 
@@ -16,6 +17,7 @@ import fleet  # noqa: E402
 import floors  # noqa: E402
 import isolation  # noqa: E402
 import manual  # noqa: E402
+import readme_table  # noqa: E402
 import scale_out  # noqa: E402
 import scale_out_isolation  # noqa: E402
 import scale_out_nodes as nodes  # noqa: E402
@@ -88,6 +90,44 @@ class Options(unittest.TestCase):
         self.assertIn("there is no 'x'; choose from nodes, overload", said.getvalue())
 
 
+class ReadmeTable(unittest.TestCase):
+    @staticmethod
+    def worst(*lines):
+        """Of the manual's page with one more table."""
+        page = manual.with_section(manual.PAGE.read_text(), "more", "\n".join(lines))
+        (row,) = (row for row in readme_table.table(page).splitlines() if "worst" in row)
+        return row
+
+    def test_the_readme_has_the_published_figures(self):
+        self.assertEqual(manual.README.read_text(), manual.current_readme(),
+                         "run python3 bench/harness/manual.py")
+
+    def test_the_worst_row_is_found_in_any_table_by_its_published_ratio(self):
+        self.assertEqual(
+            self.worst("| Workload | Flotilla | PostgreSQL 19 | Ratio |", "|---|---:|---:|---:|",
+                       "| Slow † | 10/s | 1,000/s | 0.02 |", "| Fast | 9/s | 3/s | 3.00 |"),
+            "| [Our worst row. Slow](docs/performance.md#results-more) | 10/s "
+            "| PostgreSQL 19: 1,000/s | 0.02× |")
+
+    def test_a_long_time_is_bad_and_every_peer_counts(self):
+        row = self.worst("| Workload | Flotilla | PostgreSQL 19 | etcd 4 |", "|---|---|---|---|",
+                         "| Quick | 0.01 ms | 90 ms | – |", "| Late | 50 ms | 40 ms | 0.50 ms |")
+        self.assertIn("| 50 ms | etcd 4: 0.50 ms | 0.01× |", row)
+
+    def test_a_chosen_row_that_is_not_published_is_named(self):
+        with self.assertRaisesRegex(ValueError, "One long scan"):
+            readme_table.table(manual.PAGE.read_text().replace("| One long scan", "| Other"))
+
+    def test_publishing_a_table_renews_the_readme(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in "PAGE", "README":
+            (folder / name).write_text(getattr(manual, name).read_text())
+            self.enterContext(unittest.mock.patch.object(manual, name, folder / name))
+        manual.publish("more", "command", "| Workload | Flotilla | etcd 4 |\n|---|---|---|\n"
+                       "| Slow | 1/s | 500/s |", manual.PAGE)
+        self.assertIn("| 1/s | etcd 4: 500/s | 0.002× |", manual.README.read_text())
+
+
 class Manual(unittest.TestCase):
     def test_only_the_named_section_changes(self):
         page = "<!-- a -->\n1\n<!-- end -->\n<!-- b -->\n2\n<!-- end -->\n"
@@ -99,13 +139,6 @@ class Manual(unittest.TestCase):
         added = manual.with_section("# Page\n", "c", "3")
         self.assertTrue(added.startswith("# Page\n"))
         self.assertEqual(manual.with_section(added, "c", "4"), added.replace("3", "4"))
-
-    def test_a_row_of_the_readme_is_replaced_by_its_title(self):
-        before = manual.README.read_text()
-        after = manual.with_readme_row(manual.with_readme_row(before, ["New: a", "1"]),
-                                       ["New: b", "2"])
-        self.assertEqual(manual.readme_lines(after),
-                         [*manual.readme_lines(before), "| New: b | 2 |"])
 
     def test_only_three_rounds_of_the_production_build_are_published(self):
         def parse(build, words):

@@ -143,7 +143,7 @@ class Bindings(unittest.TestCase):
         self.run_quietly("node", ROOT / "tests/clients/node/calls.mjs", quiet=False)
 
     def test_the_readme_reserves_once_in_ten_lines(self):
-        (python,) = blocks("README.md", "python")
+        python, _ = blocks("README.md", "python")
         (typescript,) = blocks("docs/clients.md", "ts")
         for text, suffix in (python, "py"), (typescript, "mts"):
             self.assertEqual(text, (ROOT / f"examples/harbor_point.{suffix}").read_text())

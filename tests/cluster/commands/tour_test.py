@@ -22,6 +22,11 @@ def blocks(title):
     return re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
 
 
+def readme():
+    with open(os.path.join(cluster.ROOT, "README.md"), encoding="utf-8") as file:
+        return file.read()
+
+
 class Tour(unittest.TestCase):
     def setUp(self):
         self.directory = directory = self.enterContext(tempfile.TemporaryDirectory(prefix="flotilla-tour-test-"))
@@ -68,12 +73,22 @@ class Tour(unittest.TestCase):
                 self.assertEqual("reserved; the exposure became 250000\n", self.run_block(reservation))
             self.assertIn("250000", self.run_block("flotilla get issuer/MUNI-77/reservation/R-88421"))
 
+    def test_the_transaction_of_the_readme(self):
+        program = "".join(re.findall(r"```python\n(.*?)```", readme(), re.DOTALL))
+        with self.terminal("dev-cluster", "flotilla dev-cluster"):
+            for result in "cancelled", "no such reservation":
+                output = self.run_block(f"PYTHONPATH=clients/python {sys.executable} -B <<'END'\n{program}END")
+                self.assertEqual(result, output.splitlines()[-1])
+                self.assertEqual("0\n", self.run_block("flotilla get issuer/MUNI-77/exposure"))
+
     def test_the_commands_of_the_readme(self):
-        with open(os.path.join(cluster.ROOT, "README.md"), encoding="utf-8") as file:
-            commands = re.findall(r"^\$ (.*\n)", file.read(), re.MULTILINE)
+        """Isolation may wait for half a minute, so hot_issuer_page_test.py has that command."""
+        commands = ["cd\n", *re.findall(r"^\$ (?!flotilla admin isolate)(.*\n)", readme(), re.MULTILINE)]
         with self.terminal("dev-cluster", "flotilla dev-cluster --nodes 3"):
             output = self.run_block("".join(commands))
         self.assertRegex(output, r"done: (version \d+)\ndone by an earlier attempt: \1\n")
+        self.assertIn('"lost":0,"doubled":0,"overbooked":0', output)
+        self.assertIn("has a folder for each of 3 hosts", output)
         self.assertIn('"start":"issuer/"', output)
         self.assertIn('"leader_node":2', output)
 
