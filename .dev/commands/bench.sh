@@ -16,8 +16,15 @@ run_script() { # name, options...
         exec "${scripts[$1]}" "${@:2}"
 }
 
-command_help() {
+print_experiments() { # reads their names
     local name
+    sort | while read -r name; do
+        printf '    %-16s %s\n' "$name" "$(sed -n '2s/"""//gp' "${scripts[$name]}")"
+    done
+}
+
+command_help() {
+    local finished=bench/experiments/finished.txt
     if is_experiment "${1:-}"; then
         [[ $1 != soak ]] || need "$packages_split" # it imports gRPC at once
         run_script "$1" --help
@@ -28,9 +35,9 @@ command_help() {
 Each NAME has --help. These experiments start their own clusters, and need an idle machine:
 
 TEXT
-    for name in "${!scripts[@]}"; do
-        printf '    %-16s %s\n' "$name" "$(sed -n '2s/"""//gp' "${scripts[$name]}")"
-    done | sort
+    printf '%s\n' "${!scripts[@]}" | grep -vxFf "$finished" | print_experiments
+    printf '\nFinished experiments and former names, which still run:\n\n'
+    print_experiments <"$finished"
     cat <<'TEXT'
 
 They measure the build that is shipped, whose libraries the first run compiles (./dev libraries).

@@ -88,6 +88,12 @@ class Commands(unittest.TestCase):
             self.assertEqual((done.returncode, done.stdout.split()[:4]), (0, ["usage:", "./dev", "bench", script]),
                              done.stderr)
 
+    def test_finished_experiments_are_listed_apart(self):
+        current, finished = self.dev("bench", "--help").stdout.split("\nFinished experiments")
+        for name, is_finished in ("compare", False), ("scale-out", False), ("scale", True), ("split", True):
+            self.assertEqual([f"\n    {name}  " in part for part in (current, finished)],
+                             [not is_finished, is_finished], name)
+
     def test_an_unknown_one_names_the_way_out(self):
         done = self.dev("tset")
         self.assertEqual(done.returncode, 1)

@@ -84,7 +84,7 @@ example_compiles_and_runs() {
 experiments_run() {
     local name
     cd /root
-    for name in $(flotilla-experiment | sed 1d); do flotilla-experiment "$name" --help >/dev/null; done
+    for name in $(flotilla-experiment | grep '^ '); do flotilla-experiment "$name" --help >/dev/null; done
     flotilla-experiment split --splits 2 --writers 1 >/test/figures || [[ $? -eq 1 ]]
     grep split_p99_ms /test/figures
 }
