@@ -3,8 +3,8 @@
 
 They take turns, each with three copies on this disk and fsync on. Prints tables of medians and
 ratios, and writes the details to build/benchmarks/. `--rows headline` measures the table of
-docs/performance.md in about eight minutes, `--rows payments` the floors of payments in about
-fifteen, and --quick all tables in about ten. ./dev adds two options.
+docs/performance.md in about eight minutes, `--rows payments` the floors of payments in at
+most fifteen, and --quick all tables in about ten. ./dev adds two options.
 With --regressions it builds this tree and the last release as for the tests, and gives them as
 --previous. --transactions runs ./dev bench transactions."""
 
@@ -132,11 +132,8 @@ def check_payment_options(parser, arguments):
     for name in ("publish", "resume", "minutes", "neighbours", "workloads", "ranges"):
         if getattr(arguments, name):
             parser.error(f"the rows of payments take no --{name}")
-    compared = [floor.name for _, batch in payment_batches(arguments) for floor in batch
-                if any(side.system == "previous" for side in floor.sides)]
-    if compared and not arguments.previous:
-        parser.error(f"for {', '.join(compared)}, give --previous with the flotilla of release 0.4.0, such as the "
-                     "one in its archive; or give --regressions, which builds it")
+    if arguments.previous:
+        say("no row of payments compares with another release; for that, use --rows forms")
 
 
 def named_tables():
@@ -172,9 +169,6 @@ def chosen_loads(arguments, groups):
     if arguments.rows or not arguments.workloads:
         known = named_tables() | {name: [row] for name, row in rows.ROWS.items()}
         for row in pick("row", arguments.rows or rows.DEFAULT_TABLES, known):
-            if "previous" in row.peers and not arguments.previous:
-                sys.exit(f"compare: {row.name} needs --previous with the flotilla of release 0.3.0, "
-                         "such as the one in its archive")
             compared = rows.ROWS[row.name] in rows.PREVIOUS_ROWS or "previous" in row.peers
             chosen |= {(system + row.disk, name) for system, names in row.loads.items() for name in names
                        if system != "previous" or (arguments.previous and compared)}
@@ -417,7 +411,7 @@ def publish(pieces, settings):
 
 def measure_payments(arguments, settings, data, out):
     history_gb = (0.1 if arguments.quick else 4) if arguments.history_gb is None else arguments.history_gb
-    run = payment_floors.Run(settings, history_gb * 1e9, data, {"flotilla": cluster.BIN, "previous": arguments.previous},
+    run = payment_floors.Run(settings, history_gb * 1e9, data, {"flotilla": cluster.BIN},
                              postgresql.Postgresql in chosen_systems(arguments), arguments.attempts)
     os.makedirs(out, exist_ok=True)
     try:

@@ -71,14 +71,8 @@ TABLES = {
     "wide": [WIDE_BANK, WIDE_RESERVE],
     "wide-slow": [with_slow_syncs(WIDE_BANK, 1.1, 2), with_slow_syncs(WIDE_RESERVE, 1.8, 3)],
     "transfers": [
-        Row("transfer-cpu-64", "CPU time per transfer in 64 ranges, 64 clients, µs",
-            same("wide-bank-64", "previous"), 0.8, 0.5, "server_cpu_us", ("wide-bank-64",)),
-        Row("transfer-cpu-4096", "The same with 4,096 in flight, µs",
-            same("deep-bank", "previous"), 0.55, 0.3, "server_cpu_us", ("deep-bank",)),
-        Row("transfer-tail", "Their 99th percentile, ms; the ratio is to their median",
+        Row("transfer-tail", "p99 of 4,096 open transfers, ms; the ratio is to their median",
             same("deep-bank", "previous"), 3, 1.5, "p99_ms", ("deep-bank",), over="p50_ms"),
-        Row("one-range-bank", "Transfers in one range, 4,096 in flight, per s",
-            same("one-range-bank", "previous"), 1.2, 2),
     ],
     "main": [
         Row("bank-64", "Transfers among 256 accounts in 16 ranges, 64 clients, per s †",
@@ -147,7 +141,7 @@ TABLES = {
     ],
 }
 TABLES["main-slow"] = [with_slow_syncs(row) for row in TABLES["main"]]
-# gateway needs Go and Kubernetes, and transfers the last release.
+# gateway needs Go and Kubernetes, and transfers compares with no other system.
 DEFAULT_TABLES = "forms,wide,wide-slow,main,main-slow,ycsb,own,etcd"
 PREVIOUS_TABLES = "forms,wide,main,ycsb,own,etcd"  # that the last release can run
 PREVIOUS_ROWS = [row for name in PREVIOUS_TABLES.split(",") for row in TABLES[name]]

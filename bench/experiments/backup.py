@@ -3,7 +3,7 @@
 
 `puts` and `idle` run beside a continuous backup. `full` compares a backup of 2 GiB with pg_dump,
 and the memory of a backup and a restore with that for 200 MiB. `restore` compares a restore of
-2 GiB with 0.3.0's and pg_restore. `nodes` compares 9 nodes with 3 under equal processor quotas;
+2 GiB with pg_restore. `nodes` compares 9 nodes with 3 under equal processor quotas;
 its cgroups usually need root. `standby` measures the lag and cost of a standby, and its promotion
 at 4 GiB. Needs about 30 GB of disk."""
 
@@ -237,7 +237,7 @@ def parse_options() -> argparse.Namespace:
     add("--ranges", type=positive, default=10000, help="idle ones; default 10000")
     add("--mib", type=positive, nargs=2, default=[200, 2048], metavar=("SMALL", "LARGE"),
         help="of the full backups; restore takes the large size; default 200 2048")
-    add("--previous", metavar="BINARY", help="of release 0.3.0, for restore")
+    add("--previous", metavar="BINARY", help="another flotilla to compare the restore with")
     add("--nodes-mib", type=positive, default=512, help="of the group nodes; default 512")
     add("--standby-mib", type=positive, nargs=2, default=[100, 4096], metavar=("SMALL", "LARGE"),
         help="of the standbys that are promoted; default 100 4096")
@@ -250,8 +250,6 @@ def parse_options() -> argparse.Namespace:
         parser.error("--quota must lie between 0.05 and 1")
     if options.previous and not os.access(options.previous, os.X_OK):
         parser.error(f"--previous: {options.previous} is not an executable")
-    if options.publish and "restore" in options.groups and not options.previous:
-        parser.error("--publish needs --previous for the group restore")
     if options.publish:
         manual.check_options(parser, options.rounds)
     return options

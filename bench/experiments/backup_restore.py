@@ -1,4 +1,4 @@
-"""A restore of rows that do not compress, beside the last release's and PostgreSQL's."""
+"""A restore of rows that do not compress, beside PostgreSQL's."""
 import argparse
 import contextlib
 import os
@@ -16,7 +16,7 @@ import random_rows
 from backups import Backup
 from costs import MIB, Cost
 from experiment import say
-from floors import Figure, Rounds, at_most, ratio
+from floors import Bounds, Figure, Rounds, at_most, ratio
 from random_rows import VALUE_BYTES
 
 KEY = b"kv/%09d"
@@ -125,9 +125,10 @@ def measure(options: argparse.Namespace) -> list[Figure]:
                 say(f"restore, {name}: {cost.seconds:.1f} s, {cost.processor_s:.1f} processor s")
             seconds["pg_restore"].append(pg_restore(f"{directory}/dump", keys).seconds)
             say(f"pg_restore: {seconds['pg_restore'][-1]:.1f} s")
-    what = f"Processor time of a restore of {mib:,} MiB, all processes, against 0.3.0"
-    name, bounds = "restore_processor", at_most(0.5, goal=0.3)
-    return [ratio(name, what, processor["ours"], processor["previous"], bounds, " s")
-            if options.previous else Figure(name, what, None, bounds, "needs --previous"),
-            ratio("restore", f"Its time, against `pg_restore` with {JOBS} jobs", seconds["ours"],
-                  seconds["pg_restore"], at_most(0.6, goal=0.3), " s")]
+    figures = [ratio("restore", f"Time of a restore of {mib:,} MiB, against `pg_restore` with "
+                     f"{JOBS} jobs", seconds["ours"], seconds["pg_restore"],
+                     at_most(0.6, goal=0.3), " s")]
+    if options.previous:
+        figures.append(ratio("restore_processor", "Its processor time, against the other binary",
+                             processor["ours"], processor["previous"], Bounds(), " s"))
+    return figures

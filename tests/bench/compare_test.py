@@ -93,6 +93,12 @@ class Statistics(unittest.TestCase):
             self.assertIn(verdict, report.row_tables(rounds, SETTINGS)[1])
             self.assertEqual(report.missed_floors(rounds), missed)
 
+    def test_the_tail_of_transfers_is_judged_without_another_release(self):
+        rounds = [{"flotilla": {"deep-bank": {"p50_ms": 10, "p99_ms": 31}}}]
+        self.assertIn("floor missed", report.row_tables(rounds, SETTINGS)[0])
+        self.assertEqual(compare.chosen_loads(compare.parse_arguments(["--rows", "transfers"]), []),
+                         {("flotilla", "deep-bank")})
+
     def test_no_row_may_lose_more_than_a_tenth_against_the_last_release(self):
         for per_s, p50_ms, fallen in ((90, 1.11, 0), (89, 1.11, 1), (89, 1.12, 2)):
             rounds = [{"previous": {"put-64": load_figures(100), "put-1": load_figures(1)},
@@ -192,20 +198,20 @@ class Headline(unittest.TestCase):
 
 class PaymentFloors(unittest.TestCase):
     def test_a_floor_bounds_the_median_of_the_ratios_within_rounds(self):
-        floor = payment_floors.FLOORS["payment-cpu-64"]
-        for ours, missed in (((75, 150, 999), False), ((76, 152, 1), True)):
+        floor = payment_floors.FLOORS["payment-guard"]
+        for ours, missed in (((125, 250, 999), False), ((126, 252, 1), True)):
             figure = payment_floors.judged(floor, {floor.ours: [{"server_cpu_us": us} for us in ours],
                                                    floor.theirs: [{"server_cpu_us": us} for us in (100, 200, 300)]})
             self.assertEqual(floor.bounds.missed(figure.value), missed)
         self.assertIsNone(payment_floors.judged(floor, {floor.ours: [{"server_cpu_us": 1}]}).value)
 
     def test_rows_that_are_chosen_together_share_their_loads(self):
-        [(_, batch)] = payment_floors.batches_of(["payment-cpu-64", "payment-hold"])
-        self.assertEqual(len(payment_floors.sides_of(batch)), 3)
+        batch = [payment_floors.FLOORS[name] for name in ("payment-guard", "payment-timestamps")]
+        self.assertEqual(len(payment_floors.sides_of(batch)), 2)
         self.assertEqual(payment_floors.batches_of(["payments"]), payment_floors.BATCHES)
 
     def test_options_that_they_cannot_follow_are_refused(self):
-        for words, reason in (("payments", "give --previous"), ("payment-hold,put-1", "leave out put-1"),
+        for words, reason in (("payment-hold,put-1", "leave out put-1"),
                               ("payment-hold --resume", "take no --resume")):
             with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as said:
                 compare.parse_arguments(["--rows", *words.split()])
