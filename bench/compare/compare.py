@@ -3,8 +3,8 @@
 
 They take turns, each with three copies on this disk and fsync on. Prints tables of medians and
 ratios, and writes the details to build/benchmarks/. `--rows headline` measures the table of
-docs/performance.md in about eight minutes, `--rows payments` the floors of payments in at
-most fifteen, and --quick all tables in about ten. ./dev adds two options.
+docs/performance.md in about eight minutes, `--rows payments` the floors of payments in about
+fifteen, and --quick all tables in about ten. ./dev adds two options.
 With --regressions it builds this tree and the last release as for the tests, and gives them as
 --previous. --transactions runs ./dev bench transactions."""
 
@@ -121,7 +121,12 @@ def parse_arguments(words=None):
 
 
 def payment_batches(arguments):
-    return payment_floors.batches_of((arguments.rows or "").split(","))
+    names = (arguments.rows or "").split(",")
+    if payment_floors.TABLE in names and not arguments.previous:
+        names.remove(payment_floors.TABLE)
+        names += [name for name, floor in payment_floors.FLOORS.items()
+                  if all(side.system != "previous" for side in floor.sides)]
+    return payment_floors.batches_of(names)
 
 
 def check_payment_options(parser, arguments):
@@ -132,8 +137,11 @@ def check_payment_options(parser, arguments):
     for name in ("publish", "resume", "minutes", "neighbours", "workloads", "ranges"):
         if getattr(arguments, name):
             parser.error(f"the rows of payments take no --{name}")
-    if arguments.previous:
-        say("no row of payments compares with another release; for that, use --rows forms")
+    compared = [floor.name for _, batch in payment_batches(arguments) for floor in batch
+                if any(side.system == "previous" for side in floor.sides)]
+    if compared and not arguments.previous:
+        parser.error(f"for {', '.join(compared)}, give --previous with the flotilla of another release; "
+                     "or give --regressions, which builds the last one")
 
 
 def named_tables():
@@ -411,7 +419,7 @@ def publish(pieces, settings):
 
 def measure_payments(arguments, settings, data, out):
     history_gb = (0.1 if arguments.quick else 4) if arguments.history_gb is None else arguments.history_gb
-    run = payment_floors.Run(settings, history_gb * 1e9, data, {"flotilla": cluster.BIN},
+    run = payment_floors.Run(settings, history_gb * 1e9, data, {"flotilla": cluster.BIN, "previous": arguments.previous},
                              postgresql.Postgresql in chosen_systems(arguments), arguments.attempts)
     os.makedirs(out, exist_ok=True)
     try:

@@ -45,6 +45,11 @@ class Side:
         return f"{self.system}, {self.form}{identity}, {self.in_flight or 'best'}"
 
 
+def previous(in_flight: int = 64) -> Side:
+    """Release 0.4.0 has no scopes."""
+    return Side("previous", identity="key", in_flight=in_flight)
+
+
 @dataclasses.dataclass(frozen=True)
 class Floor:
     name: str
@@ -63,9 +68,13 @@ DEEP = Side(in_flight=4096)
 # The loads of a batch take turns. A cluster lasts until the last batch that has its ranges.
 BATCHES = [
     (Setup(64), [
+        Floor("payment-cpu-4096", "CPU time of a payment in 64 ranges, 4,096 in flight, against "
+              "the last release", "server_cpu_us", Bounds(), DEEP, previous(4096)),
         Floor("payment-guard", "CPU time with a guard on a flag, against none, 4,096 in flight",
               "server_cpu_us", at_most(1.25, 1.1), Side(form="guarded", in_flight=4096), DEEP)]),
     (Setup(64), [
+        Floor("payment-cpu-64", "CPU time of a payment in 64 ranges, against the last release",
+              "server_cpu_us", Bounds(), Side(), previous()),
         Floor("payment-hold", "CPU time of a hold and its confirmation, in payments",
               "server_cpu_us", at_most(2.5, 2), Side(form="hold", identity="key", one_server=True),
               Side())]),
@@ -80,6 +89,9 @@ BATCHES = [
     (Setup(1024), [
         Floor("payment-timestamps", "Timestamps per payment in 1,024 ranges, 4,096 in flight",
               "timestamps", at_most(40, 8), DEEP)]),
+    (Setup(), [
+        Floor("payment-history", "Payments among the history, against the last release",
+              "per_s", Bounds(more_is_better=True), Side(), previous())]),
     (Setup(slow=True), [
         Floor("payment-postgresql", "Payments among the history, against PostgreSQL, slower syncs",
               "per_s", at_least(2.5, 4), Side(), Side("postgresql", identity="key", in_flight=0))]),

@@ -71,8 +71,14 @@ TABLES = {
     "wide": [WIDE_BANK, WIDE_RESERVE],
     "wide-slow": [with_slow_syncs(WIDE_BANK, 1.1, 2), with_slow_syncs(WIDE_RESERVE, 1.8, 3)],
     "transfers": [
-        Row("transfer-tail", "p99 of 4,096 open transfers, ms; the ratio is to their median",
+        Row("transfer-cpu-64", "CPU time per transfer in 64 ranges, 64 clients, µs",
+            same("wide-bank-64", "previous"), what="server_cpu_us", ours=("wide-bank-64",)),
+        Row("transfer-cpu-4096", "The same with 4,096 in flight, µs",
+            same("deep-bank", "previous"), what="server_cpu_us", ours=("deep-bank",)),
+        Row("transfer-tail", "Their 99th percentile, ms; the ratio is to their median",
             same("deep-bank", "previous"), 3, 1.5, "p99_ms", ("deep-bank",), over="p50_ms"),
+        Row("one-range-bank", "Transfers in one range, 4,096 in flight, per s",
+            same("one-range-bank", "previous")),
     ],
     "main": [
         Row("bank-64", "Transfers among 256 accounts in 16 ranges, 64 clients, per s †",

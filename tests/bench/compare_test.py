@@ -97,7 +97,8 @@ class Statistics(unittest.TestCase):
         rounds = [{"flotilla": {"deep-bank": {"p50_ms": 10, "p99_ms": 31}}}]
         self.assertIn("floor missed", report.row_tables(rounds, SETTINGS)[0])
         self.assertEqual(compare.chosen_loads(compare.parse_arguments(["--rows", "transfers"]), []),
-                         {("flotilla", "deep-bank")})
+                         {("flotilla", load)
+                          for load in ("wide-bank-64", "deep-bank", "one-range-bank")})
 
     def test_no_row_may_lose_more_than_a_tenth_against_the_last_release(self):
         for per_s, p50_ms, fallen in ((90, 1.11, 0), (89, 1.11, 1), (89, 1.12, 2)):
@@ -209,6 +210,15 @@ class PaymentFloors(unittest.TestCase):
         batch = [payment_floors.FLOORS[name] for name in ("payment-guard", "payment-timestamps")]
         self.assertEqual(len(payment_floors.sides_of(batch)), 2)
         self.assertEqual(payment_floors.batches_of(["payments"]), payment_floors.BATCHES)
+
+    def test_rows_that_compare_releases_need_one_and_have_no_floor(self):
+        def chosen(*words):
+            arguments = compare.argparse.Namespace(rows="payments", previous="".join(words))
+            return {floor.name for _, batch in compare.payment_batches(arguments) for floor in batch}
+
+        compared = chosen("flotilla") - chosen()
+        self.assertEqual(compared, {"payment-cpu-64", "payment-cpu-4096", "payment-history"})
+        self.assertEqual({payment_floors.FLOORS[name].bounds.floor for name in compared}, {None})
 
     def test_options_that_they_cannot_follow_are_refused(self):
         for words, reason in (("payment-hold,put-1", "leave out put-1"),
