@@ -42,11 +42,9 @@ def without(pattern, text):
 
 @functools.cache
 def anchors(path):
-    """As GitHub makes them: lower case, no punctuation, dashes for blanks, repeated ones numbered.
-    An <a id> keeps a heading's former name, for links in released files."""
-    text = without(FENCED, path.read_text(encoding="utf-8"))
-    found, seen = set(re.findall(r'<a id="([\w-]+)">', text)), collections.Counter()
-    for heading in HEADING.findall(text):
+    """As GitHub makes them: lower case, no punctuation, dashes for blanks, repeated ones numbered."""
+    found, seen = set(), collections.Counter()
+    for heading in HEADING.findall(without(FENCED, path.read_text(encoding="utf-8"))):
         name = re.sub(r"[^\w\- ]", "", LINK.sub("", heading).strip().lower()).replace(" ", "-")
         found.add(f"{name}-{seen[name]}" if seen[name] else name)
         seen[name] += 1
