@@ -61,8 +61,9 @@ static bool is_same(const struct plan_operator *operator_, const struct plan_ste
            slice_equal(slice_from_buf(&operator_->key), request->value);
 }
 
-enum status begin_operator(struct placement_driver *driver,
-                           const struct placement_admin_request *request, uint64_t *ret_id) {
+enum status placement_driver_begin_operator(struct placement_driver *driver,
+                                            const struct placement_admin_request *request,
+                                            uint64_t *ret_id) {
     struct planner *planner = driver->planning.planner;
     const struct plan_view *view = &driver->planning.survey.view;
     struct plan_step steps[PLAN_STEPS_MAX];

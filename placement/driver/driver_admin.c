@@ -540,7 +540,7 @@ static void cancel_operator(const struct admin_call *call) {
 
 static void add_operator(const struct admin_call *call) {
     uint64_t operator_id = 0;
-    enum status status = begin_operator(call->driver, call->request, &operator_id);
+    enum status status = placement_driver_begin_operator(call->driver, call->request, &operator_id);
     if (status)
         refuse(call, status);
     else

@@ -70,9 +70,9 @@ enum status placement_driver_prepare_weight(struct placement_driver *driver,
 /* admin_operators.c. Begins the operator that the request asks for, or finds the same one under
  * way. Unless the status is OK, `driver->text` says what is wrong. */
 
-enum status begin_operator(struct placement_driver *driver,
-                           const struct placement_admin_request *request,
-                           uint64_t *ret_id) MUST_CHECK;
+enum status placement_driver_begin_operator(struct placement_driver *driver,
+                                            const struct placement_admin_request *request,
+                                            uint64_t *ret_id) MUST_CHECK;
 
 /* driver_control.c */
 
