@@ -4,7 +4,8 @@
  * 1. A repeat looks up the records of all its ids in one read, so a decided transfer costs no
  *    request of its own. Reading a few ids first spares a new batch that read.
  * 2. A batch that is told to wait before it has decided anything waits here, since a repeat would
- *    have to pay for its look-up again. Once it has got further, it leaves that to its client.
+ *    have to pay for its look-up again. Once it has got further, it leaves that to its client:
+ *    a short attempt is over before the client's next one can race it.
  * 3. A transfer that awaits the seal of an account fails alone, as its own outcome.
  * 4. After its first answer, a batch counts as admitted work.
  *

@@ -97,6 +97,7 @@ static void sum_up(struct range_replica *replica, uint64_t bytes) {
     replica->size->summed_bytes = bytes;
 }
 
+/* A split would void the tables that a restore has staged. */
 bool range_size_may_split(const struct range_replica *replica) {
     return replica->leads && (!range_store_restoring(replica->worker->store) ||
                               estimate(replica->size) >= RESTORED_BYTES_MAX);
