@@ -38,18 +38,20 @@ Flags = dict[str, set[str]]
 
 
 def flags_by_command() -> Flags:
-    sections = dict(re.findall(r"^### (.*)\n((?:(?!### ).*\n)*)",
+    sections = dict(re.findall(r"^### (.*)\n((?:(?!##).*\n)*)",
                                (DOCS / "reference/flags.md").read_text(encoding="utf-8"), re.M))
 
-    def own(text: str) -> set[str]:
-        rows = re.findall(r"^\| `--(\[no-\])?([a-z\d-]+)", text, re.M)
-        return {name for _, name in rows} | {f"no-{name}" for negated, name in rows if negated}
+    def taken(text: str) -> set[str]:
+        """An item begins with its flags. Any may be a switch, which can be negated."""
+        heads = " ".join(re.findall(r"^- ((?:`--[^`]+`,?\s*)+):", text, re.M))
+        flags = {f"{negation}{name}" for name in re.findall(r"`--(?:\[no-\])?([a-z\d-]+)", heads)
+                 for negation in ("", "no-")}
+        for title in re.findall(r"\[([\w-]+)\]", text.partition("- Shared:")[2]):
+            flags |= taken(sections[f"{title} options"])
+        return flags
 
-    def shared(text: str) -> list[set[str]]:
-        return [own(sections[f"Set {number}"]) for number in re.findall(r"\(#set-(\d+)\)", text)]
-
-    return {command: EVERYWHERE.union(own(text), *shared(text))
-            for command, text in sections.items() if not command.startswith("Set ")}
+    return {command: EVERYWHERE | taken(text) for command, text in sections.items()
+            if not command.endswith(" options")}
 
 
 def faults_of_call(call: str, flags: Flags) -> Iterator[str]:
