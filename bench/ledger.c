@@ -59,7 +59,7 @@ const char *ledger_state_name(enum ledger_state state) {
 
 static enum status file_error(struct buf *error, const char *doing, const char *path) {
     enum status status = errno == ENOSPC ? STATUS_NO_SPACE : STATUS_IO;
-    buf_printf(error, "cannot %s the ledger %s: %s", doing, path, strerror(errno));
+    buf_printf(error, "cannot %s the file of outcomes %s: %s", doing, path, strerror(errno));
     return status;
 }
 
@@ -107,8 +107,8 @@ static enum status read_entries(struct ledger *ledger, FILE *file, size_t count,
             sscanf(line, "%zu %" SCNu32 " %" SCNu32 " %15s", &written_n, &issuer, &amount,
                    state_text) != 4 ||
             written_n != n || !parse_state(state_text, &state)) {
-            buf_printf(error, "%s: line %zu is not entry %zu of a ledger; is the file truncated?",
-                       path, n + 2, n);
+            buf_printf(error, "%s: line %zu is not outcome %zu; is the file truncated?", path,
+                       n + 2, n);
             return STATUS_CORRUPTION;
         }
         (void)ledger_add(ledger, issuer, amount); /* it is n: just checked */
@@ -128,7 +128,9 @@ enum status ledger_load(struct ledger *ledger, const char *path, struct buf *err
         sscanf(line, "flotilla-ledger 1 %" SCNx64 " %" SCNd64 " %zu", &ledger->run, &ledger->limit,
                &count) != 3 ||
         count > BENCH_LEDGER_ENTRIES_MAX) {
-        buf_printf(error, "%s: line 1 is not the header of a ledger (flotilla-ledger 1 ...)", path);
+        buf_printf(error,
+                   "%s: line 1 is not the header of a file of outcomes (flotilla-ledger 1 ...)",
+                   path);
         status = STATUS_CORRUPTION;
     } else {
         ledger->hottest_limit = ledger->limit;

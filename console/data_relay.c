@@ -103,7 +103,8 @@ static void node_answered(void *ctx, const struct rpc_status *status, struct sli
     } else if (status->code != RPC_OK) {
         question->asker.done(question->asker.ctx, status, SLICE_EMPTY);
     } else if (!slice_has_prefix(json, SLICE_LITERAL("{\""))) {
-        fail(question, &(struct rpc_status){RPC_INTERNAL, SLICE_LITERAL("its answer is no view")});
+        fail(question,
+             &(struct rpc_status){RPC_INTERNAL, SLICE_LITERAL("its answer is not a valid view")});
     } else {
         whole->data[whole->len - 1] = ','; /* This joins the two objects. */
         buf_append(whole, slice_make(json.data + 1, json.len - 1));

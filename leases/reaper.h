@@ -10,7 +10,7 @@
 #define LEASE_GRACE_MS UINT64_C(10000)
 
 #define LEASE_METRICS(X)                                                                   \
-    X(lease_timers, GAUGE, "timers", "leases and holds whose time this node keeps")        \
+    X(lease_timers, GAUGE, "timers", "leases and holds whose expiry this node tracks")     \
     X(lease_expired_total, COUNTER, "timers", "leases that expired and holds that lapsed") \
     X(lease_refused_holds, GAUGE, "holds", "holds whose give-back was refused")
 

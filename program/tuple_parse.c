@@ -232,7 +232,7 @@ static bool add_word(struct parser *in, struct slice word) {
     if (is_real(word)) return add_real(in, word, false);
     const struct slice stem = slice_make(word.data, word.len - 1);
     if (word.data[stem.len] == 'f' && is_real(stem)) return add_real(in, stem, true);
-    return fail(in, "that is no number, UUID, true, false or null; a text needs double quotes");
+    return fail(in, "that is not a number, UUID, true, false or null; a text needs double quotes");
 }
 
 /* ---- tuples ---- */
@@ -272,7 +272,7 @@ static bool take_tuple(struct parser *in) {
             depth--;
             awaits_comma = add(in, (struct flotilla_element){.type = FLOTILLA_ELEMENT_CLOSE});
         } else if (in->tail.len > 0) {
-            return fail(in, "the tuple must end behind three dots");
+            return fail(in, "the tuple must end after the three dots");
         } else if (awaits_comma) {
             if (!take(in, ",")) return fail(in, "a comma or the closing bracket is missing");
             awaits_comma = false;

@@ -65,14 +65,14 @@ static const char *what_is_wrong(const struct raft_message *message,
         (sent == FOR_READS && !rules->reads))
         return "no replica sends that kind of message";
     if (message->from == RAFT_NO_REPLICA || message->to == RAFT_NO_REPLICA)
-        return "it does not say from whom to whom it is";
+        return "it does not name its sender and receiver";
     if (message->from == message->to) return "it names one replica as sender and receiver";
     bool termless = message->kind == RAFT_MSG_READ_INDEX;
-    if (termless && message->term != 0) return "it carries what such a message has no use for";
+    if (termless && message->term != 0) return "it has fields that its kind does not use";
     if ((message->term == 0 && !termless) || message->term > RAFT_TERM_MAX)
         return "its term is none";
     if (carried(message) & ~peer_kinds[message->kind].may_carry)
-        return "it carries what such a message has no use for";
+        return "it has fields that its kind does not use";
     return NULL;
 }
 

@@ -46,7 +46,8 @@
     X(range_row_cache_borrowed_bytes, GAUGE, "bytes",                                              \
       "memory that the block cache has lent to the counter cache")                                 \
     X(range_row_cache_bytes, GAUGE, "bytes", "memory that the counter cache has taken")            \
-    X(range_renewals_noted_total, COUNTER, "leases", "renewals of leases that wrote nothing")      \
+    X(range_renewals_noted_total, COUNTER, "leases",                                               \
+      "lease renewals that were kept in memory only")                                              \
     X(range_reads_total, COUNTER, "requests", "reads served")                                      \
     X(range_reads_leased_total, COUNTER, "requests", "reads served under a lease")                 \
     X(range_follower_read_rounds_total, COUNTER, "",                                               \
@@ -64,7 +65,7 @@
     X(range_export_bytes_total, COUNTER, "bytes", "rows read for backups")                         \
     X(range_export_scans_total, COUNTER, "pages", "pages of rows for backups that needed a scan")  \
     X(range_apply_latency_us, HISTOGRAM, "us",                                                     \
-      "duration of one apply round, including the engine write")                                   \
+      "time to apply one batch of entries, including the engine write")                            \
     X(range_commit_latency_us, HISTOGRAM, "us", "time from a command's proposal to its outcome")   \
     X(range_stage_mailbox_us, HISTOGRAM, "us", "time that a write spent in the worker's mailbox")  \
     X(range_stage_gather_us, HISTOGRAM, "us",                                                      \
@@ -76,7 +77,7 @@
       "time for a write's entry to reach the leader's disk")                                       \
     X(range_stage_quorum_us, HISTOGRAM, "us",                                                      \
       "time from sending a write's entry until it is applied")                                     \
-    X(range_stage_apply_us, HISTOGRAM, "us", "duration of the apply round of a write")             \
+    X(range_stage_apply_us, HISTOGRAM, "us", "time to apply the batch that holds a write")         \
     X(range_stage_reply_us, HISTOGRAM, "us",                                                       \
       "time from applying a write until its reply was sent")                                       \
     X(range_stage_total_us, HISTOGRAM, "us", "total time of a write at its leader")                \
@@ -113,14 +114,14 @@
       "rate limit of the worker that last sent a snapshot")                                        \
     X(range_log_entries_compacted_total, COUNTER, "entries", "log entries deleted")                \
     X(range_beats_sent_total, COUNTER, "beats",                                                    \
-      "liveness messages sent to other nodes, each covering all ranges")                           \
+      "node heartbeats sent to other nodes, each covering all ranges")                             \
     X(range_questions_total, COUNTER, "messages",                                                  \
-      "questions and answers on whether a replica still belongs to its range")                     \
+      "requests and responses on whether a replica still belongs to its range")                    \
     X(range_nodes_suspected_total, COUNTER, "nodes",                                               \
       "times that a worker saw another node fall silent or restart")                               \
     X(range_quiet, GAUGE, "ranges", "quiescent replicas, which neither tick nor send heartbeats")  \
     X(range_leaders, GAUGE, "ranges", "ranges led by this node")                                   \
-    X(range_split_bytes, GAUGE, "bytes", "size in force at which ranges split; 0: never")          \
+    X(range_split_bytes, GAUGE, "bytes", "the size at which ranges currently split; 0: never")     \
     X(range_splits_total, COUNTER, "ranges", "splits applied by this node's replicas")             \
     X(range_merges_total, COUNTER, "ranges", "merges applied by this node's replicas")             \
     X(range_merges_rolled_back_total, COUNTER, "ranges",                                           \

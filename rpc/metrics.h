@@ -30,7 +30,7 @@
     X(rpc_stream_messages_sent_total, COUNTER, "messages", "stream messages sent")                \
     X(rpc_client_messages_sent_total, COUNTER, "messages",                                        \
       "stream messages sent to clients; the others go to servers")                                \
-    X(rpc_hints_total, COUNTER, "hints", "replies that told a client which node leads a range")   \
+    X(rpc_hints_total, COUNTER, "hints", "replies that gave a client a leader hint")              \
     X(rpc_stream_merged_total, COUNTER, "messages", "stream messages coalesced into another one") \
     X(rpc_stream_bytes_sent_total, COUNTER, "bytes", "bytes of stream messages sent")             \
     X(rpc_stream_messages_received_total, COUNTER, "messages", "stream messages received")        \

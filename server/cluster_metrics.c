@@ -19,7 +19,7 @@ static void render_ranges(const struct placement_status *status, struct buf *out
          "ranges with fewer voters on live nodes than the replication factor",
          status->ranges_under_replicated},
         {"flotilla_cluster_ranges_oversized",
-         "ranges that have twice the range size and are not cut", status->ranges_oversized},
+         "ranges that have twice the range size and are not split", status->ranges_oversized},
         {"flotilla_cluster_ranges_damaged",
          "ranges whose replicas differ, or that have an unreadable replica",
          status->damage.damaged},

@@ -54,7 +54,7 @@ static void tell(struct disk_watch *watch, const struct disk_space *space, uint6
     if (watch->room == RANGE_ROOM_NONE && divide(watch, space).spare_bytes == 0)
         buf_printf(&text, "; that is too little even for deletions, so free space there");
     else if (watch->room >= RANGE_ROOM_TIGHT)
-        buf_printf(&text, "; deletions are rationed: if one is refused, free space, or run it "
+        buf_printf(&text, "; deletions are throttled: if one is refused, free space, or run it "
                           "again when the retention has passed for earlier ones");
     range_store_set_room(watch->store, watch->room, slice_from_buf(&text));
     buf_done(&text);
@@ -67,7 +67,7 @@ static void log_room(const struct disk_watch *watch, const struct disk_space *sp
     } levels[] = {
         [RANGE_ROOM_ROOMY] = {0, "writes are accepted again"},
         [RANGE_ROOM_SCARCE] = {1, "new data is refused, and leaderships move to other nodes"},
-        [RANGE_ROOM_TIGHT] = {1, "new data is refused, and deletions are rationed"},
+        [RANGE_ROOM_TIGHT] = {1, "new data is refused, and deletions are throttled"},
         [RANGE_ROOM_NONE] = {2, "new data is refused, also in the entries of other leaders"},
     };
     log_warn("disk_room",

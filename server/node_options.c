@@ -21,8 +21,8 @@ static const struct config_option node_option_table[] = {
               "address at which others reach this node; if empty, the bound address, unless that "
               "is a wildcard such as 0.0.0.0"),
     NODE_KIND("advertise-client", CONFIG_ADDRESS, advertise_client, "",
-              "address at which clients reach this node, so that they send to it what it leads; if "
-              "empty, only clients that were given its address do"),
+              "address at which clients reach this node, so that they can send it the requests for "
+              "the ranges that it leads; if empty, only clients that were given its address do so"),
     NODE_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
               "addresses of placement's members, comma-separated"),
     NODE_KIND(
@@ -50,7 +50,8 @@ static const struct config_option node_option_table[] = {
              "threads that read what is not in the block cache; up to as many reads wait for the "
              "disk at once"),
     NODE_U64("tick-ms", tick_ms, "10", "ms", 1, 1000, "interval of Raft's clock ticks"),
-    NODE_U64("heartbeat-ms", heartbeat_ms, "50", "ms", 1, 10000, "a leader's heartbeat"),
+    NODE_U64("heartbeat-ms", heartbeat_ms, "50", "ms", 1, 10000,
+             "interval between a leader's heartbeats"),
     NODE_U64(
         "election-timeout-ms", election_timeout_ms, "150", "ms", 10, 60000,
         "followers start an election after a random silence of between one and two times this"),
@@ -71,8 +72,7 @@ static const struct config_option node_option_table[] = {
     NODE_U64("log-bytes-kept", log_bytes_kept, "33554432", "bytes", 1024, UINT64_C(1) << 40,
              "bytes of applied log to keep likewise for followers that are behind; the limit "
              "reached first applies. If neither flag is given, more is kept while that is cheaper "
-             "than a "
-             "snapshot and the disk has room"),
+             "than a snapshot and the disk has space"),
     NODE_U64("snapshot-bytes-per-s", snapshot_bytes_per_s, CONFIG_AUTO, "bytes/s", 1024,
              UINT64_C(1) << 40,
              "rate limit for the snapshots that this node sends; auto: 32 MiB/s, and more while "
@@ -101,7 +101,7 @@ static const struct config_option node_option_table[] = {
              "this flag, the setting `range-size` applies"),
     NODE_U64("split-operations-per-s", split_operations_per_s, "20000", "/s", 0, 1000000000,
              "split a range by load when it exceeds this rate for ten seconds; 0: never. Without "
-             "this flag, keys that commit together are parted only if that adds capacity"),
+             "this flag, keys that commit together are separated only if that adds capacity"),
     NODE_U64(
         "block-cache-bytes", block_cache_bytes, CONFIG_AUTO, "bytes", 1048576, UINT64_C(1) << 40,
         "size of the storage engine's block cache; auto: what the other shares of --memory leave"),

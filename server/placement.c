@@ -226,7 +226,7 @@ static enum status prepare(void *ctx, struct buf *error) {
     }
     const struct slice no_host = http_hosts_first_invalid(options->console_hosts);
     if (no_host.len > 0) {
-        buf_printf(error, "--console-hosts: '%.*s' is no host name; give names like db1.example",
+        buf_printf(error, "--console-hosts: '%.*s' is not a host name; give names like db1.example",
                    (int)no_host.len, (const char *)no_host.data);
         return STATUS_INVALID;
     }

@@ -8,12 +8,13 @@
 /* The help of each field stands here, because nearly everything includes the header. */
 #define HELP_balance_interval_ms \
     "balancing sends a node at most one replica per this interval; 0s: no limit"
-#define HELP_follow_writers_after_ms \
-    "placement's lead moves to a member that was nearer to the writers this long; 0s: never"
+#define HELP_follow_writers_after_ms                                                              \
+    "move placement's leadership to a member that has been nearer to the writers for this long; " \
+    "0s: never"
 #define HELP_idle_lock_timeout_ms \
-    "end a transaction that holds locks for update and takes no step for this long; 0s: never"
+    "end a transaction that holds locks for update and is idle for this long; 0s: never"
 #define HELP_keep_lead \
-    "the member that keeps placement's lead, as `members transfer-leader` sets it; 0: none"
+    "the member that keeps placement's leadership, as `members transfer-leader` sets it; 0: none"
 #define HELP_large_policy \
     "let users and roles grow past 512 KiB; routers of 0.3.0 and older then refuse their users"
 #define HELP_leaders_after_ms \
@@ -21,7 +22,7 @@
 #define HELP_levels \
     "labels that give a node's location, widest first; replicas are spread over them"
 #define HELP_merge_after_ms \
-    "a range is cold after being nearly idle for this long, and rests as long between two merges"
+    "a range is cold after being nearly idle for this long, and waits as long between two merges"
 #define HELP_merge_bytes                                                                          \
     "merge two adjacent cold ranges that together are smaller than this; 0: never. Once you set " \
     "it, larger ranges no longer merge when the range size grows"

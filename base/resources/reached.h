@@ -19,10 +19,8 @@
 /* Enumerator, name, what has happened, and the way out. */
 #define LIMITS(X)                                                                                \
     X(CALLS, calls, "calls were refused because too many were in progress", "add routers")       \
-    X(STREAMS, streams, "streams were refused because all their places were taken",              \
-      LIMIT_MORE_MEMORY)                                                                         \
-    X(WATCHES, watches, "watches were refused because all their places were taken",              \
-      LIMIT_MORE_MEMORY)                                                                         \
+    X(STREAMS, streams, "streams were refused because too many were open", LIMIT_MORE_MEMORY)    \
+    X(WATCHES, watches, "watches were refused because too many were open", LIMIT_MORE_MEMORY)    \
     X(TRANSACTIONS, transactions, "transactions were refused because too many were open",        \
       "add routers")                                                                             \
     X(REQUEST_MEMORY, request_memory, "requests were refused for lack of memory",                \

@@ -16,7 +16,7 @@ static enum flotilla_code ask_about(struct flotilla *db, const struct flotilla_i
                                     struct kv_question question, uint32_t timeout_ms) {
     if (interval->reverse || interval->row_limit > 0)
         return library_report_invalid(
-            db, "`reverse` and `row_limit` are for scans; a question is about the whole span");
+            db, "`reverse` and `row_limit` are for scans; this call covers the whole span");
     struct buf end = {0};
     const struct router_interval keys = library_interval(interval, &end);
     question.start = keys.start;

@@ -34,10 +34,9 @@ static const struct config_option option_list[] = {
 
 static const struct config_table contention_table = {
     .command = "admin contention",
-    .synopsis = "Shows who is in the way: the transaction at the head of each chain of waits for "
-                "locks, its client, and the command that ends it. Then lists the requests that "
-                "are waiting. Keys that you may not read are redacted. Exits with 0 only if every "
-                "node answers.",
+    .synopsis = "Shows the blocking transaction at the head of each chain of lock waits, its "
+                "client, and the command that ends it. Then lists the requests that are waiting. "
+                "Keys that you may not read are redacted. Exits with 0 only if every node answers.",
     .examples = "  flotilla admin contention\n"
                 "  flotilla admin contention --json\n",
     TABLE_OPTIONS(option_list),
@@ -167,7 +166,7 @@ static int run_contention(const struct command_args *args) {
 
 const struct command command_admin_contention = {
     .name = "contention",
-    .help = "show who waits for locks, and who is in the way",
+    .help = "show lock waits, and the transactions that cause them",
     .run = run_contention,
     .table = &contention_table,
 };

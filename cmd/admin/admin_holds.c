@@ -17,7 +17,7 @@ struct holds_options {
 #define HOLDS_OPTIONS                                                                          \
     ADMIN_JSON(struct holds_options),                                                          \
         OPTION_OF(struct holds_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, \
-                  600000, "how long to wait for placement"),                                   \
+                  600000, "how long to wait for each answer from placement"),                  \
         ADMIN_PLACEMENT(struct holds_options), COMMON_OPTIONS(struct holds_options)
 
 static const struct config_option list_options[] = {HOLDS_OPTIONS};

@@ -22,7 +22,7 @@ static const struct config_option token_option_table[] = {
     OPTION_OF(struct token_options, "lifetime-s", CONFIG_U64, lifetime_s, "900", "s", 1,
               JOIN_TOKEN_LIFETIME_S_MAX, "the token expires after this long"),
     OPTION_OF(struct token_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
-              "give up after this long"),
+              "how long to wait for each answer from placement"),
     ADMIN_PLACEMENT(struct token_options),
     ADMIN_JSON(struct token_options),
     COMMON_OPTIONS(struct token_options),

@@ -27,8 +27,8 @@ struct leader_options {
         OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000, \
                "how long to wait for each answer from placement"),            \
         ADMIN_PLACEMENT(struct leader_options), COMMON_OPTIONS(struct leader_options)
-#define PREFIX                                                                         \
-    OPTION("prefix", CONFIG_TEXT, prefix, NULL, "", 0, 0, "what the keys begin with"), \
+#define PREFIX                                                                       \
+    OPTION("prefix", CONFIG_TEXT, prefix, NULL, "", 0, 0, "the prefix of the keys"), \
         KEY_FORM_OPTIONS_WITH_HEX(struct leader_options, form)
 
 static const struct config_option isolate_options[] = {
@@ -153,7 +153,8 @@ static int isolate(struct session *session) {
     if (session->options.wait && !await_isolation(session)) return CMD_FAILED;
     const cJSON *item = find_prefix(session);
     if (!item) {
-        common_complain_text(session->asker.command, "somebody has ended the isolation meanwhile");
+        common_complain_text(session->asker.command,
+                             "another command has ended the isolation meanwhile");
         return CMD_FAILED;
     }
     if (has_state(item, "unmet"))

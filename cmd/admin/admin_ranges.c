@@ -43,7 +43,7 @@ struct ranges_options {
 static const struct config_option list_options[] = {
     OPTION("key", CONFIG_LIST, keys, "", "", 0, 0, "only the range that holds this key"),
     OPTION("hex", CONFIG_BOOL, form.hex, "false", "", 0, 0,
-           "--key is hexadecimal: 6101 for a\\x01"),
+           "--key is hexadecimal: 6100 for a\\x00"),
     KEY_FORM_OPTIONS(struct ranges_options, form),
     OPTION("problems", CONFIG_BOOL, problems, "false", "", 0, 0, "only ranges with a problem"),
     SHARED("key", "0"),
@@ -239,7 +239,7 @@ static void add_row(struct table *table, const struct listing *listing, bool nam
     if (cJSON_IsTrue(admin_item(range, "oversized")))
         buf_printf(notes,
                    "OVERSIZED: range %" PRIu64
-                   ": `range_inseparable` in its leader's log says why it is not cut\n",
+                   ": `range_inseparable` in its leader's log says why it is not split\n",
                    id);
     if (admin_item(range, "problem"))
         buf_printf(notes, "PROBLEM: range %" PRIu64 ": %s\n", id, admin_text(range, "problem"));

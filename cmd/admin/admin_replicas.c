@@ -533,7 +533,7 @@ static int fail_transfer(struct session *session, const char *told) {
             session->now.leader_node, to_node,
             progress && !progress->active
                 ? "does not answer it"
-                : "did not take over in time; `flotilla admin status` tells if it is unfit",
+                : "did not take over in time; `flotilla admin status` shows whether it is unfit",
             *told ? " (" : "", told, *told ? ")" : "");
     return fail(session, why, false);
 }

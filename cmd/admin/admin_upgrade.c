@@ -21,14 +21,14 @@ struct upgrade_options {
 #define UPGRADE_OPTIONS                                                                          \
     ADMIN_JSON(struct upgrade_options),                                                          \
         OPTION_OF(struct upgrade_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, \
-                  600000, "how long to wait for placement"),                                     \
+                  600000, "how long to wait for each answer from placement"),                    \
         ADMIN_PLACEMENT(struct upgrade_options), COMMON_OPTIONS(struct upgrade_options)
 
 static const struct config_option status_options[] = {UPGRADE_OPTIONS};
 
 static const struct config_option finalize_options[] = {
     OPTION_OF(struct upgrade_options, "force", CONFIG_BOOL, force, "false", "", 0, 0,
-              "finalize although a standby is behind; it stands still until it is upgraded",
+              "finalize although a standby is behind; the standby then stops until it is upgraded",
               .flag_only = true),
     OPTION_OF(struct upgrade_options, PLACEMENT_ALLOW_OLD_ROUTERS, CONFIG_BOOL, allow_old_routers,
               "false", "", 0, 0, "finalize although old routers run; they may misread new data",

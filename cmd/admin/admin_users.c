@@ -33,7 +33,7 @@ struct user_options {
 #define SHARED                                                                                \
     ADMIN_JSON(struct user_options),                                                          \
         OPTION_OF(struct user_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, \
-                  600000, "how long to wait for placement"),                                  \
+                  600000, "how long to wait for each answer from placement"),                 \
         ADMIN_PLACEMENT(struct user_options), COMMON_OPTIONS(struct user_options)
 
 static const struct config_option plain_options[] = {SHARED};
@@ -301,9 +301,8 @@ COMMAND(user, revoke, CHANGE(ACCESS_USER_REVOKE), plain_options, OPERANDS("USER 
 COMMAND(user, limit, CHANGE(ACCESS_USER_LIMIT), limit_options, OPERANDS("USER", 1, 1),
         "limit a user's requests and bytes per second",
         "Sets the limits of a user. Without --keep, a limit that you leave out is removed. Each "
-        "node and router counts for itself. A request over a limit waits for up to a second, or is "
-        "told when to "
-        "retry.",
+        "node and router applies the limits separately. A request over a limit waits for up to a "
+        "second, or is told when to retry.",
         "ada --keep --requests-per-s 1000");
 
 COMMAND(role, list, LIST(PLACEMENT_ADMIN_ROLES), plain_options, OPERANDS("[ROLE]", 0, 1),

@@ -31,7 +31,7 @@ static void page_came(void *ctx, const struct rpc_status *status, struct slice b
     cJSON *json = cJSON_ParseWithLength((const char *)bytes.data, bytes.len);
     const bool is_garbled = status->code == RPC_OK && !json;
     list->code = is_garbled ? RPC_INTERNAL : status->code;
-    buf_assign(&list->problem, is_garbled ? SLICE_LITERAL("its answer is no JSON") : status->text);
+    buf_assign(&list->problem, is_garbled ? SLICE_LITERAL("its answer is not JSON") : status->text);
     const cJSON *first = admin_first(json, "routers");
     for (const cJSON *router = first; router; router = router->next)
         add(list, router);

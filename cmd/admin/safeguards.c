@@ -39,7 +39,7 @@ void admin_await_safeguards(struct admin_asker *asker, bool are_on) {
     if (!admin_ask(asker, &request) || !admin_decode_nodes(asker, &report, &why))
         common_complain_text(asker->command,
                              "the setting is stored, but the nodes could not be asked whether they "
-                             "have heard of it: %s",
+                             "have received it: %s",
                              buf_text(why.len > 0 ? &why : &asker->text));
     const uint64_t until_us = rpc_loop_now_us(asker->loop) + asker->timeout_us;
     for (size_t i = 0; i < report.node_count; i++) {

@@ -107,7 +107,7 @@ static bool may_stop_now(struct admin_asker *asker, uint64_t node_id, struct buf
     else if (round.unasked)
         buf_printf(why,
                    "node %" PRIu64 " does not say whether its followers are caught up: check the "
-                   "way to it with `flotilla admin status`, or give --force",
+                   "connection to it with `flotilla admin status`, or give --force",
                    round.unasked);
     return round.needed == 0 && round.unasked == 0;
 }

@@ -205,7 +205,7 @@ static int drop_feed(struct job *job, void *values) {
 static const struct config_option list_options[] = {
     KEY_FORM_TUPLE(struct options, form),
     OPTION_OF(struct options, "json", CONFIG_BOOL, json, "false", "", 0, 0,
-              "print JSON instead of a table"),
+              "print the result as JSON"),
     JOB_CLUSTER_OPTIONS(struct options),
 };
 

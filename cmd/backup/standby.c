@@ -61,13 +61,13 @@ static const struct config_option switch_options[] = {
 
 static const struct config_table switch_table = {
     .command = "standby switch",
-    .synopsis = "Begins a planned switch at the primary, provided that a standby follows and is "
-                "near, and has the history that each feed needs. The cluster refuses clients from "
-                "then on, also after a restart, and ends no "
-                "lease or hold. The command returns when the continuous backup has the cluster's "
-                "last write. Then run `standby promote --planned` at the standby. An interrupted "
-                "switch goes on when you run it again. If a standby has been promoted already, it "
-                "closes the cluster, and says which writes that one lacks.",
+    .synopsis =
+        "Begins a planned switch at the primary, provided that a standby follows, has nearly "
+        "caught up, and has the history that each feed needs. The cluster refuses clients from "
+        "then on, also after a restart, and ends no lease or hold. The command returns when the "
+        "continuous backup has the cluster's last write. Then run `standby promote --planned` at "
+        "the standby. An interrupted switch goes on when you run it again. If a standby has been "
+        "promoted already, it closes the cluster, and says which writes the new primary lacks.",
     .examples =
         "  flotilla standby switch --from s3://backups/ledger --placement east1:7001\n"
         "  flotilla standby switch --from s3://backups/ledger --placement east1:7001 --cancel\n",
@@ -117,11 +117,10 @@ static const struct config_option close_options[] = {
 
 static const struct config_table close_table = {
     .command = "standby close",
-    .synopsis =
-        "Closes an old primary after `standby promote --force`, of which it cannot know. It "
-        "refuses clients from then on, and names the new primary. It keeps its data, so "
-        "that `standby lost-writes` can list what the new primary lacks. `standby switch "
-        "--cancel --force` opens it again. Both need the permission admin.",
+    .synopsis = "Closes an old primary after `standby promote --force`, which does not notify it. "
+                "It refuses clients from then on, and names the new primary. It keeps its data, so "
+                "that `standby lost-writes` can list what the new primary lacks. `standby switch "
+                "--cancel --force` opens it again. Both need the permission admin.",
     .examples = "  flotilla standby close --successor 5f3a9c0e71b2d846 --placement east1:7001\n",
     TABLE_OPTIONS(close_options),
 };

@@ -207,8 +207,8 @@ static int cmd_append(const struct command_args *args) {
     bool sound = judge(&run.append, figures);
     if (!complete)
         common_complain_text(append_table.command,
-                             "no verdict: nothing was committed, or not all was read back within "
-                             "--settle-s; is the cluster at %s up?",
+                             "the check is inconclusive: nothing was committed, or not all was "
+                             "read back within --settle-s; is the cluster at %s up?",
                              options.router);
     json_add_bool(figures, "complete", complete);
     common_print_json_take(figures);

@@ -59,8 +59,9 @@ struct hot_issuer_options {
              0,                                                                                   \
              0,                                                                                   \
              "the second issuer of each pair: any, or always the first or the last by name"},     \
-            HOT_OPTION("ledger", CONFIG_PATH, ledger, "", 0, 0,                                   \
-                       "save the ledger to this file, for a later `bench verify`"),               \
+            HOT_OPTION(                                                                           \
+                "ledger", CONFIG_PATH, ledger, "", 0, 0,                                          \
+                "save the outcome of each operation to this file, for a later `bench verify`"),   \
             LOAD_OPTIONS(struct hot_issuer_options), COMMON_OPTIONS(struct hot_issuer_options),   \
     }
 
@@ -177,11 +178,12 @@ static const char *conflict_of(const struct hot_issuer_options *options) {
         return "--journal and --wide need --target flotilla";
     if (options->bare &&
         (options->load.verify || options->ledger[0] || options->journal || of_etcd))
-        return "--bare needs --no-verify, and goes without --ledger, --journal and --target";
+        return "--bare needs --no-verify, and cannot be used with --ledger, --journal or --target";
     if (options->fingerprints && !options->idempotency_keys)
         return "--fingerprints needs --idempotency-keys";
-    return options->wide && options->ledger[0] ? "a run with --wide cannot save its --ledger"
-                                               : NULL;
+    return options->wide && options->ledger[0]
+               ? "a run with --wide cannot save its outcomes; leave out --ledger"
+               : NULL;
 }
 
 static int run_hot_issuer(const struct config_table *table, struct hot_issuer_options *options) {
@@ -255,7 +257,8 @@ struct verify_options {
 #define VERIFY_OPTION(...) OPTION_OF(struct verify_options, __VA_ARGS__)
 
 static const struct config_option verify_options[] = {
-    VERIFY_OPTION("ledger", CONFIG_PATH, ledger, NULL, "", 0, 0, "the ledger that the run saved"),
+    VERIFY_OPTION("ledger", CONFIG_PATH, ledger, NULL, "", 0, 0,
+                  "the file of outcomes that the run saved"),
     VERIFY_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
                   "address of the router"),
     VERIFY_OPTION("timeout-s", CONFIG_U64, timeout_s, "30", "s", 1, 3600,
@@ -265,11 +268,10 @@ static const struct config_option verify_options[] = {
 
 static const struct config_table verify_table = {
     .command = "bench verify",
-    .synopsis =
-        "Verifies the data against the ledger that `bench hot-issuer` or `bench bank` saved "
-        "with --ledger, for instance after the whole cluster was killed and restarted. It "
-        "counts rows, of which a transfer has two. Exits with 0 only if nothing is lost, "
-        "doubled or overbooked.",
+    .synopsis = "Verifies the data against the file of outcomes that `bench hot-issuer` or `bench "
+                "bank` saved with --ledger, for instance after the whole cluster was killed and "
+                "restarted. It counts rows, of which a transfer has two. Exits with 0 only if "
+                "nothing is lost, doubled or overbooked.",
     .examples = "  flotilla bench hot-issuer --ledger run.ledger\n"
                 "  flotilla bench verify --ledger run.ledger\n",
     TABLE_OPTIONS(verify_options),
@@ -418,7 +420,7 @@ const struct command command_bench_bank = {
 
 const struct command command_bench_verify = {
     .name = "verify",
-    .help = "verify the data against the ledger of an earlier run",
+    .help = "verify the data against the outcomes of an earlier run",
     .run = bench_verify,
     .table = &verify_table,
 };

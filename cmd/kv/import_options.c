@@ -63,7 +63,8 @@ static const struct config_option import_option_table[] = {
     {"stripes", CONFIG_U64, offsetof(struct import_options, stripes), "8", "", 1,
      LIBRARY_WRITES_MAX, "write at up to this many places of a file at once"},
     {"stripe-bytes", CONFIG_U64, offsetof(struct import_options, stripe_bytes), "134217728",
-     "bytes", 1, UINT64_C(1) << 40, "their distance in a sorted file; best the size of a range"},
+     "bytes", 1, UINT64_C(1) << 40,
+     "distance between two stripes of a sorted file; ideally the size of a range"},
     {"format", CONFIG_CHOICE, offsetof(struct import_options, format), "auto",
      "auto|jsonl|csv|tsv|etcd", 0, 0,
      "jsonl, csv, tsv, or etcd for the rows of `etcdctl get -w json`; auto detects the first three "

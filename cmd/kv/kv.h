@@ -55,15 +55,16 @@ struct kv_options {
 #define KV_REQUEST_ID(type)                                             \
     KV_ENTRY(type, "request-id", CONFIG_TEXT, request_id, "", "", 0, 0, \
              "names this write; a retry must repeat the write exactly; generated if empty")
-#define KV_FINGERPRINT_HELP \
-    "with --idempotency-key: a text that says what is asked for; a repeat with another is refused"
+#define KV_FINGERPRINT_HELP                                                             \
+    "with --idempotency-key: a text that describes the request; a repeat with another " \
+    "fingerprint is refused"
 #define KV_SAME_STEPS_HELP "in place of --fingerprint: a repeat with other steps is refused"
 #define KV_IDEMPOTENCY_KEY(type)                                                                   \
     KV_ENTRY(type, "idempotency-key", CONFIG_TEXT, idempotency_key, "", "", 0, 0,                  \
              "in place of --request-id: a repeat gets the first outcome, whatever its steps are"), \
         KV_ENTRY(type, "result", CONFIG_TEXT, result, "", "", 0, 0,                                \
-                 "with --idempotency-key: a text that is stored if this run is done, and printed " \
-                 "by every run"),                                                                  \
+                 "with --idempotency-key: a text that is stored if this run commits, and that "    \
+                 "every repeat prints"),                                                           \
         KV_ENTRY(type, "fingerprint", CONFIG_TEXT, fingerprint, "", "", 0, 0,                      \
                  KV_FINGERPRINT_HELP),                                                             \
         KV_ENTRY(type, "same-steps", CONFIG_BOOL, same_steps, "false", "", 0, 0,                   \

@@ -22,18 +22,17 @@ static const struct config_option look_up_option_table[] = {
              "read the scope in hexadecimal"),
     KEY_FORM_OPTIONS(struct look_up_options, kv),
     KV_ENTRY(struct look_up_options, "json", CONFIG_BOOL, json, "false", "", 0, 0,
-             "print a line of JSON"),
+             "print one line of JSON instead of text"),
     KV_CONNECTION(struct look_up_options),
 };
 
 static const struct config_table look_up_table = {
     .command = "ledger key-outcome",
     .synopsis =
-        "Prints the outcome under an idempotency key, without using the key up: done, "
-        "refused, or none. A write with a scope is found only under that --scope, and that of "
-        "another user only under that --owner. After none, a "
-        "run that is under way may still be done. Exit "
-        "codes: 0 done, 1 refused or none, 2 usage error, 3 timed out, 5 permission denied.",
+        "Prints the outcome under an idempotency key, without using the key up: done, refused, or "
+        "none. A write with a scope is found only under that --scope, and that of another user "
+        "only under that --owner. If there is none, a write that is in progress may still commit. "
+        "Exit codes: 0 done, 1 refused or none, 2 usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla ledger key-outcome pay-17\n"
                 "  flotilla ledger key-outcome pay-18 --scope account/ada\n"
                 "  flotilla ledger key-outcome pay-19 --owner shop\n",
@@ -46,10 +45,9 @@ static const struct config_table look_up_table = {
 
 const struct config_table kv_short_look_up_table = {
     .command = "ledger look-up",
-    .synopsis =
-        "Prints a transfer. It is `flotilla ledger show`, and takes that command's options. "
-        "With one operand, it is the earlier name of `flotilla ledger key-outcome`, which "
-        "knows no transfers and has the options below.",
+    .synopsis = "Prints a transfer. It is `flotilla ledger show`, and takes that command's "
+                "options. With one operand, it is the earlier name of `flotilla ledger "
+                "key-outcome`, which does not work on transfers and has the options below.",
     .examples = "  flotilla ledger look-up shop order-17\n",
     TABLE_OPTIONS(look_up_option_table),
     .operands = "LEDGER ID",

@@ -25,7 +25,7 @@ static const struct config_option count_option_table[] = {
 static const struct config_table count_table = {
     .command = "count",
     .synopsis = "Prints the exact number of keys from START up to but not including END, as of one "
-                "moment. The nodes count them, and send none. " EXIT_CODES,
+                "moment. The nodes do the counting, so no keys are transferred. " EXIT_CODES,
     .examples = "  flotilla count --prefix issuer/\n"
                 "  flotilla count log/2024 log/2025 --at -5m\n",
     TABLE_OPTIONS(count_option_table),
@@ -50,15 +50,16 @@ static const struct config_table estimate_table = {
 static const struct config_option split_keys_option_table[] = {
     SPAN_PREFIX(struct question_options),
     {"parts", CONFIG_U64, offsetof(struct question_options, parts), "2", "", 1,
-     ROUTER_SAMPLE_PARTS_MAX, "how many parts the keys make", .flag_only = true},
+     ROUTER_SAMPLE_PARTS_MAX, "number of parts to divide the span into", .flag_only = true},
     KV_OPTIONS(struct question_options),
 };
 
 static const struct config_table split_keys_table = {
     .command = "split-keys",
-    .synopsis = "Prints keys that divide the span from START up to but not including END into "
-                "parts of about equal bytes, one a line. Each begins a part, and START begins the "
-                "first. A span with few rows gets fewer parts. It splits no range. " EXIT_CODES,
+    .synopsis =
+        "Prints keys that divide the span from START up to but not including END into parts of "
+        "about equal bytes, one a line. Each key begins a part, and START begins the first. A span "
+        "with few rows gets fewer parts. The command splits no range. " EXIT_CODES,
     .examples = "  flotilla split-keys --prefix issuer/ --parts 8\n",
     TABLE_OPTIONS(split_keys_option_table),
     SPAN_OPERANDS(struct question_options),
@@ -66,7 +67,7 @@ static const struct config_table split_keys_table = {
 
 static const struct config_option current_version_option_table[] = {
     KV_ENTRY(struct question_options, "json", CONFIG_BOOL, json, "false", "", 0, 0,
-             "print a line of JSON"),
+             "print one line of JSON instead of text"),
     KV_CONNECTION(struct question_options),
 };
 

@@ -18,7 +18,7 @@ struct scan_options {
 static const struct config_option scan_option_table[] = {
     SPAN_PREFIX(struct scan_options),
     OPTION("after-key", CONFIG_TEXT, after_key, "", "", 0, 0,
-           "go on behind this key, the last one of an earlier scan"),
+           "continue after this key, the last one of an earlier scan"),
     OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX,
            "print at most this many keys; 0: no limit"),
     OPTION("reverse", CONFIG_BOOL, reverse, "false", "", 0, 0, "scan in descending order"),

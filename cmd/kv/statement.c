@@ -32,7 +32,7 @@ static const struct config_option statement_option_table[] = {
     OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX,
            "print at most this many entries; 0: no limit"),
     OPTION("cursor", CONFIG_TEXT, cursor, "", "", 0, 0,
-           "go on where the same command has stopped at its --limit"),
+           "continue where the same command stopped at its --limit"),
     KV_OPTIONS(struct statement_options),
 };
 
@@ -66,15 +66,12 @@ static const struct config_option balance_option_table[] = {
 
 static const struct config_table balance_table = {
     .command = "ledger counter-balance",
-    .synopsis =
-        "Prints what a counter held at any past moment, by its journal; for an account, use "
-        "`flotilla ledger account`. If the counter was "
-        "changed without an entry around then, or does not exist, a warning follows on standard "
-        "error. Exit "
-        "codes: 0 exact, 1 the journal cannot tell and the sum is that of the entry before, the "
-        "entries of that time are archived, or "
-        "the cluster has not reached the moment after up to 5 seconds, 2 usage error, 3 timed "
-        "out, 5 permission denied.",
+    .synopsis = "Prints what a counter held at any past moment, by its journal; for an account, "
+                "use `flotilla ledger account`. If the counter was changed without an entry around "
+                "then, or does not exist, a warning follows on standard error. Exit codes: 0 "
+                "exact, 1 the journal has a gap and the sum is that of the entry before, the "
+                "entries of that time are archived, or the cluster has not reached the moment "
+                "after up to 5 seconds, 2 usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla ledger counter-balance acct/ada --at '2026-12-01 00:00 UTC'\n",
     TABLE_OPTIONS(balance_option_table),
     ONE_OPERAND("KEY"),
@@ -84,7 +81,7 @@ const struct config_table kv_short_statement_table = {
     .command = "ledger statement",
     .synopsis = "Prints an account's statement. It is `flotilla ledger entries`, and takes that "
                 "command's options. With one operand, it is the earlier name of `flotilla ledger "
-                "counter-statement`, which knows no accounts and has the options below.",
+                "counter-statement`, which does not work on accounts and has the options below.",
     .examples = "  flotilla ledger statement shop ada --newest-first --limit 10\n",
     TABLE_OPTIONS(statement_option_table),
     ONE_OPERAND("LEDGER ACCOUNT"),
@@ -94,7 +91,7 @@ const struct config_table kv_short_balance_table = {
     .command = "ledger balance",
     .synopsis = "Prints an account's balances. It is `flotilla ledger account`, and takes that "
                 "command's options. With one operand, it is the earlier name of `flotilla ledger "
-                "counter-balance`, which knows no accounts and has the options below.",
+                "counter-balance`, which does not work on accounts and has the options below.",
     .examples = "  flotilla ledger balance shop ada\n",
     TABLE_OPTIONS(balance_option_table),
     ONE_OPERAND("LEDGER ACCOUNT"),

@@ -50,8 +50,8 @@ static const struct config_option txn_option_table[] = {
     OPTION("idempotency-key", CONFIG_TEXT, idempotency_key, "", "", 0, 0,
            "in place of --request-id: a repeat gets the first outcome and its result"),
     OPTION("scope", CONFIG_TEXT, scope, "", "", 0, 0,
-           "with --idempotency-key: a key, best one that is written, where the outcome is kept; "
-           "faster, but with no result, and under another scope the idempotency key is new",
+           "with --idempotency-key: a key, preferably one that is written, where the outcome is "
+           "kept; faster, but with no result, and under another scope the idempotency key is new",
            .flag_only = true),
     OPTION("fingerprint", CONFIG_TEXT, fingerprint, "", "", 0, 0, KV_FINGERPRINT_HELP),
     OPTION("same-steps", CONFIG_BOOL, same_steps, "false", "", 0, 0, KV_SAME_STEPS_HELP),

@@ -20,8 +20,8 @@ static const struct config_option watch_option_table[] = {
     OPTION("prefix", CONFIG_LIST, prefixes, "", "", 0, 0,
            "watch all keys with this prefix; may be repeated"),
     OPTION("after", CONFIG_U64, after, "0", "version", 0, UINT64_MAX,
-           "first replay the changes after this version, which must still be retained; 0: none; "
-           "1: all that are"),
+           "first replay the changes after this version, which must still be retained; 0: no "
+           "replay; 1: all retained changes"),
     OPTION("limit", CONFIG_U64, limit, "0", "events", 0, UINT64_MAX,
            "exit after this many events; 0: no limit"),
     OPTION("previous", CONFIG_BOOL, previous, "false", "", 0, 0, "also print the previous value"),

@@ -241,9 +241,9 @@ static const struct config_option listing[] = {
 static const struct config_option reserving[] = {
     WRITE_PARTS,
     PART("on-confirm", "'add|put|insert|delete KEY ...': a step that only the confirmation does"),
-    PART("on-release",
-         "likewise for a release; if one is refused, the amounts return without them"),
-    PART("on-lapse", "likewise for the end of its time"),
+    PART("on-release", "a step that only a release does; if one such step is refused, the amounts "
+                       "return without any"),
+    PART("on-lapse", "like --on-release, but for a hold that lapses"),
     OPTION_OF(struct lease_options, "give-back-ignores-bounds", CONFIG_BOOL,
               give_back_ignores_bounds, "false", "", 0, 0,
               "let the amounts return even beyond a min or max, so that the hold always ends"),
@@ -291,7 +291,7 @@ LEASE_SUBCOMMAND(
     .operands = "ID TTL", .operands_offset = offsetof(struct lease_options, kv.operands),
     .operands_min = 2, .operands_max = 2);
 LEASE_SUBCOMMAND(
-    show, "hold", "show", "print what became of a hold",
+    show, "hold", "show", "print the state of a hold",
     .synopsis = "Prints open, confirmed, released, lapsed or give_back_refused. Until a hold has "
                 "ended, its time, its give-back and its steps follow. Prints unknown and exits "
                 "with 1 if it never existed or its end is not on record.",

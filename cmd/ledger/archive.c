@@ -203,7 +203,7 @@ static int explain(const struct archiving *archiving, const struct ledger_archiv
             buf_printf(&text, "there is no ledger %.*s; for a counter's journal, give --key",
                        (int)ledger.len, (const char *)ledger.data);
         else
-            buf_printf(&text, "no journal lies there; check --key or --prefix");
+            buf_printf(&text, "there is no journal there; check --key or --prefix");
         break;
     case LEDGER_ARCHIVER_NOT_REACHED:
         buf_printf(&text, "the cluster has only reached %s; give an earlier --until, or now",
@@ -303,8 +303,8 @@ static int archive_journals(struct kv_session *kv, const struct archive_options 
                   &keys))
         goto out;
     if (ledger_of_key(slice_from_buf(&keys), &ledger)) {
-        common_complain_text(COMMAND,
-                             "that lies in a ledger; give its name, and perhaps --account");
+        common_complain_text(
+            COMMAND, "that key belongs to a ledger; give the ledger's name, and perhaps --account");
         goto out;
     }
     if (is_key) buf_append(&keys, slice_make(TXN_JOURNAL_MARK, TXN_JOURNAL_MARK_BYTES));

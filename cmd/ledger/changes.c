@@ -79,7 +79,8 @@ static int run_command(const struct command_args *args) {
     return ledger_main(args, &options, &options.kv, list_changes);
 }
 
-const struct command command_ledger_changes = {.name = "changes",
-                                               .help = "list who has changed an account, and when",
-                                               .run = run_command,
-                                               .table = &changes_table};
+const struct command command_ledger_changes = {
+    .name = "changes",
+    .help = "list an account's changes, with their users and times",
+    .run = run_command,
+    .table = &changes_table};

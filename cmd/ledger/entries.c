@@ -31,19 +31,19 @@ static const struct config_option entries_options[] = {
     OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX,
            "print at most this many entries; 0: no limit"),
     OPTION("cursor", CONFIG_TEXT, cursor, "", "", 0, 0,
-           "go on where the same command has stopped at its --limit"),
+           "continue where the same command stopped at its --limit"),
     LEDGER_CSV_OPTION(struct entries_options),
     LEDGER_OPTIONS(struct entries_options),
 };
 
 static const struct config_table entries_table = {
     .command = "ledger entries",
-    .synopsis =
-        "Prints an account's statement: the opening balance, each entry with its transfer, its "
-        "kind, its amount and the posted balance after it, and the closing balance. Pending "
-        "movements are left out, so a customer can be given it. With --json, both balances are in "
-        "a last object. Exit codes: 0 exact, 1 there is no such account, or a warning says why the "
-        "statement is not exact, 2 usage error, 3 timed out, 5 permission denied.",
+    .synopsis = "Prints an account's statement: the opening balance, each entry with its transfer, "
+                "its kind, its amount and the posted balance after it, and the closing balance. "
+                "Pending movements are left out, so the statement can be given to a customer. With "
+                "--json, both balances are in a last object. Exit codes: 0 exact, 1 there is no "
+                "such account, or a warning says why the statement is not exact, 2 usage error, 3 "
+                "timed out, 5 permission denied.",
     .examples = "  flotilla ledger entries shop ada --newest-first --limit 10\n"
                 "  flotilla ledger entries shop ada --after '2026-11-01 00:00' \\\n"
                 "      --until '2026-12-01 00:00' --csv >november.csv\n",

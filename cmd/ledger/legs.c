@@ -53,7 +53,7 @@ static int read_leg(struct ledger_session *session, const char *text, bool minor
     struct ledger_terms *terms = minor_units ? NULL : &legs->terms[legs->count];
     if (!sign) {
         common_complain_text(session->command,
-                             "'%s' is no leg; write ACCOUNT=AMOUNT, such as ada=-10.00", text);
+                             "'%s' is not a leg; write ACCOUNT=AMOUNT, such as ada=-10.00", text);
         return CMD_USAGE;
     }
     leg->account = slice_make(text, (size_t)(sign - text));

@@ -54,10 +54,9 @@ static const struct config_option drop_options[] = {
 
 static const struct config_table drop_table = {
     .command = "ledger drop",
-    .synopsis =
-        "Deletes a ledger with all its accounts, transfers and ids. It pauses the ledger "
-        "first, so that no call meets a part of it, and prints the version before the deletion. If "
-        "it is stopped, run it again. " EXIT_CODES,
+    .synopsis = "Deletes a ledger with all its accounts, transfers and ids. It pauses the ledger "
+                "first, so that no call sees it half deleted, and prints the version before the "
+                "deletion. If it is stopped, run it again. " EXIT_CODES,
     .examples = "  flotilla ledger drop shop-copy --yes\n",
     TABLE_OPTIONS(drop_options),
     LEDGER_OPERANDS(struct pause_options, "", 1, 1),
@@ -150,7 +149,7 @@ static int run_pause(const struct command_args *args) {
 }
 
 const struct command command_ledger_pause = {.name = "pause",
-                                             .help = "stop a ledger from deciding anything",
+                                             .help = "pause a ledger, so that it books nothing",
                                              .run = run_pause,
                                              .table = &pause_table};
 

@@ -38,12 +38,11 @@ static const struct config_option period_options[] = {
 
 static const struct config_table period_table = {
     .command = "ledger transfers",
-    .synopsis =
-        "Lists the transfers of a period, oldest first, with a row for each leg. Declines are left "
-        "out. It reads all before it prints, and sorts more than 32 MiB in a file under TMPDIR. "
-        "With --json, each transfer is one object, and a last object has the period's end. Exit "
-        "codes: 0 exact, 1 a warning says why not, 2 usage error, 3 timed out, 5 permission "
-        "denied.",
+    .synopsis = "Lists the transfers of a period, oldest first, with a row for each leg. Declines "
+                "are left out. It reads all transfers before it prints, and sorts more than 32 MiB "
+                "in a file under TMPDIR. With --json, each transfer is one object, and a last "
+                "object has the period's end. Exit codes: 0 exact, 1 a warning says why not, 2 "
+                "usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla ledger transfers shop --after -1h\n"
                 "  flotilla ledger transfers shop --after '2026-11-01 00:00' \\\n"
                 "      --until '2026-12-01 00:00' --csv >november.csv\n",

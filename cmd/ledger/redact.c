@@ -13,9 +13,10 @@ struct redact_options {
 #define OPTION(...) OPTION_OF(struct redact_options, __VA_ARGS__)
 
 static const struct config_option redact_options[] = {
-    OPTION("change-id", CONFIG_TEXT, change_id, "", "", 0, 0,
-           "its name in the account's history; a repeat under it spares newer data"),
-    OPTION("cursor", CONFIG_TEXT, cursor, "", "", 0, 0, "go on where an earlier run has stopped"),
+    OPTION(
+        "change-id", CONFIG_TEXT, change_id, "", "", 0, 0,
+        "the redaction's name in the account's history; a repeat under that name keeps newer data"),
+    OPTION("cursor", CONFIG_TEXT, cursor, "", "", 0, 0, "continue where an earlier run stopped"),
     LEDGER_OPTIONS(struct redact_options),
 };
 

@@ -16,10 +16,10 @@ static int run_in_session(struct kv_session *kv, void *target) {
     struct ledger_session session = {.kv = kv, .options = options, .command = start->command};
     session.ledger = ledger_operand(&session, 0);
     if (!ledger_name_is_valid(session.ledger)) {
-        common_complain_text(session.command,
-                             "'%s' is no name of a ledger, which has 1 to 64 letters, digits and "
-                             ". - _ @",
-                             options->operands.items[0].text);
+        common_complain_text(
+            session.command,
+            "'%s' is not a valid ledger name, which has 1 to 64 letters, digits and . - _ @",
+            options->operands.items[0].text);
         return CMD_USAGE;
     }
     session.client = ledger_client_new(kv_loop(kv), options->router);
@@ -48,7 +48,7 @@ bool ledger_check_version(const struct ledger_session *session, const char *flag
                           uint64_t version) {
     if (version == 0 || version >> MVCC_TS_COUNTER_BITS >= LEDGER_IMPORT_TIME_MS_MIN) return true;
     common_complain_text(session->command,
-                         "%s: this number is no version; write a time like '2026-12-26 14:05'",
+                         "%s: this number is not a version; write a time like '2026-12-26 14:05'",
                          flag);
     return false;
 }

@@ -17,9 +17,9 @@ static const struct config_option show_options[] = {LEDGER_OPTIONS(struct show_o
 
 static const struct config_table show_table = {
     .command = "ledger show",
-    .synopsis = "Prints a transfer with its state, its legs and its reversals. It does not use the "
-                "ID up. Exit codes: 0 found, in any state, 1 the ID has no outcome so far, 2 usage "
-                "error, 3 timed out, 5 permission denied.",
+    .synopsis = "Prints a transfer with its state, its legs and its reversals. Looking an ID up "
+                "does not use it up. Exit codes: 0 found, in any state, 1 the ID has no outcome so "
+                "far, 2 usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla ledger show shop order-17\n",
     TABLE_OPTIONS(show_options),
     LEDGER_OPERANDS(struct show_options, " ID", 2, 2),

@@ -22,7 +22,7 @@ struct terms_options {
 #define DATA_HELP "your own text about the account, of up to 1,024 bytes"
 #define CHANGE_ID_OPTION                                      \
     OPTION("change-id", CONFIG_TEXT, change_id, "", "", 0, 0, \
-           "a name under which an account takes this change only once; if empty, a random one")
+           "an id that makes an account apply this change only once; if empty, a random one")
 
 static const struct config_option open_options[] = {
     OPTION("decimals", CONFIG_TEXT, decimals, "", "", 0, 0,

@@ -9,12 +9,11 @@
 #include "cmd/ledger/print.h"
 #include "cmd/ledger/typed.h"
 
-#define HOW_TO_GIVE_LEGS                                                                         \
-    " A leg is ACCOUNT=AMOUNT, negative for an account that pays, and with a decimal point if "  \
-    "the "                                                                                       \
-    "currency has decimals. The legs sum to zero in each currency. The ID counts for good: a "   \
-    "repeat gets the first outcome. Guards and operations are those of `flotilla write`, and "   \
-    "commit with the transfer. Exit codes: 0 done, now or earlier, 1 declined, an account does " \
+#define HOW_TO_GIVE_LEGS                                                                          \
+    " A leg is ACCOUNT=AMOUNT, negative for an account that pays, and with a decimal point if "   \
+    "the currency has decimals. The legs sum to zero in each currency. An ID is used only once: " \
+    "a repeat gets the first outcome. Guards and operations are those of `flotilla write`, and "  \
+    "commit with the transfer. Exit codes: 0 done, now or earlier, 1 declined, an account does "  \
     "not exist, or the ID has other content, 2 usage error, 4 outcome unknown (run it again)."
 
 #define HOW_TO_CHOOSE                                                                              \
@@ -40,9 +39,10 @@ struct transfer_options {
         KV_ENTRY(struct transfer_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,            \
                  "read the keys and values of guards and operations in hexadecimal"),            \
         KEY_FORM_OPTIONS(struct transfer_options, kv), LEDGER_OPTIONS(struct transfer_options)
-#define FORCED_OPTION                                                                        \
-    OPTION("forced", CONFIG_BOOL, forced, "false", "", 0, 0,                                 \
-           "it has already happened: pass floors, ceilings and freezes; needs ledger-force", \
+#define FORCED_OPTION                                                                         \
+    OPTION("forced", CONFIG_BOOL, forced, "false", "", 0, 0,                                  \
+           "book a payment that has already happened, despite floors, ceilings and freezes; " \
+           "needs ledger-force",                                                              \
            .flag_only = true)
 
 static const struct config_option transfer_options[] = {FORCED_OPTION, TRANSFER_OPTIONS};
@@ -96,7 +96,7 @@ static const struct config_option post_options[] = {
     OPTION("keep-open", CONFIG_BOOL, keep_open, "false", "", 0, 0,
            "more postings will follow, so the rest stays held"),
     OPTION("may-exceed", CONFIG_BOOL, may_exceed, "false", "", 0, 0,
-           "it may debit more than is held, as for a tip, if the excess is available",
+           "allow a debit of more than is held, as for a tip, if the excess is available",
            .flag_only = true),
     FORCED_OPTION, TRANSFER_OPTIONS};
 

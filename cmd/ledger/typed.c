@@ -8,7 +8,7 @@ static void explain(struct buf *out, enum ledger_decimal_result result, struct s
     if (result == LEDGER_DECIMAL_TOO_LARGE) {
         buf_printf(out, "is too large; in the smallest unit, amounts lie between -2^126 and 2^126");
     } else if (!terms) {
-        buf_printf(out, "is no integer, which --minor-units asks for");
+        buf_printf(out, "is not an integer, which --minor-units requires");
     } else if (result == LEDGER_DECIMAL_NO_POINT) {
         buf_printf(out,
                    "needs a decimal point: write %.*s.%0*d for that many %s, or give --minor-units "
@@ -17,7 +17,7 @@ static void explain(struct buf *out, enum ledger_decimal_result result, struct s
     } else if (result == LEDGER_DECIMAL_TOO_FINE) {
         buf_printf(out, "has too many decimals; %s has %u here", terms->currency, terms->decimals);
     } else {
-        buf_printf(out, "is no amount; write it like ");
+        buf_printf(out, "is not an amount; write it like ");
         ledger_decimal_append(out, -123450, terms->decimals);
         buf_printf(out, ", without commas, blanks or a currency");
     }

@@ -71,7 +71,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ $value }} ranges are too large, and are not cut."
+          summary: "{{ $labels.job }}: {{ $value }} ranges are too large, and are not split."
           description: "`flotilla admin ranges` names them, and their leaders' logs say why."
 
       - alert: FlotillaDiskAlmostFull
@@ -87,7 +87,7 @@ groups:
         expr: increase(flotilla_range_refused_no_space_total[5m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses writes for lack of room, here or on replicas."
+          summary: "{{ $labels.instance }} refuses writes for lack of space, here or on replicas."
           description: "`flotilla admin status` names the disks. Enlarge them, or delete data."
 
       - alert: FlotillaProcessRestarts
@@ -104,7 +104,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot be scraped: it is gone, hangs or refuses us."
+          summary: "{{ $labels.instance }} cannot be scraped: it is down, hangs or denies access."
           description: "Read the target's error in Prometheus, then the end of the process's log."
 
       - alert: FlotillaNodeDown
@@ -112,7 +112,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: placement does not hear node {{ $labels.node }}."
+          summary: "{{ $labels.job }}: placement gets no heartbeats from node {{ $labels.node }}."
           description: "Start it. If it is gone for good, `flotilla admin status` says what to do."
 
       - alert: FlotillaNodeUnfit
@@ -130,7 +130,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: {{ $value }} ranges lack replicas and are not repaired yet."
-          description: "`flotilla admin status` says what holds the repair up. Start or add nodes."
+          description: "`flotilla admin status` says what blocks the repair. Start or add nodes."
 
       - alert: FlotillaReplicasNotCompared
         # Three times the default of --compare-period-s. Drop the rule if that is 0.

@@ -143,7 +143,7 @@ static void answer_known(struct gateway_members *members, struct gateway_call *c
 
 static void refuse(struct gateway_call *call) {
     gateway_fail(call, RPC_UNAVAILABLE,
-                 "this gateway has not heard from placement who the members are; try again");
+                 "this gateway has not yet received the list of members from placement; try again");
 }
 
 /* ---- waiting for the first list ---- */

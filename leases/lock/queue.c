@@ -90,7 +90,7 @@ static void fail(struct lease_lock *lock, enum router_code code, struct slice te
 
 static void fail_unreadable(struct lease_lock *lock) {
     fail(lock, ROUTER_UNAVAILABLE,
-         SLICE_LITERAL("the line of this lock has an unknown format; upgrade this program"));
+         SLICE_LITERAL("the wait queue of this lock has an unknown format; upgrade this program"));
 }
 
 /* ---- requests ---- */

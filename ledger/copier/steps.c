@@ -137,7 +137,8 @@ bool ledger_job_commit(struct ledger_job *job, struct ledger_marker marker) {
 void ledger_step_tell_damage(struct ledger_copier *copier, const struct ledger_job *job) {
     const struct slice ledger = job->claim.ledger;
     ledger_link_note(
-        copier->link, "the ledger %.*s is damaged (%s); `flotilla ledger check %.*s` tells more",
+        copier->link,
+        "the ledger %.*s is damaged (%s); `flotilla ledger check %.*s` has the details",
         LEDGER_SLICE(ledger), ledger_proof_finding(&copier->proof), LEDGER_SLICE(ledger));
 }
 

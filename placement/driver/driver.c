@@ -453,7 +453,7 @@ static bool may_be_stepped(const struct placement_driver *driver,
     static const struct raft_peer_rules rules = {.snapshots = true,
                                                  .check_entry = placement_driver_check_entry};
     if (!placement_driver_knows_member(driver, message->from)) {
-        buf_printf(why, "the sender is no member");
+        buf_printf(why, "the sender is not a member");
         return false;
     }
     if (raft_peer_check(message, &rules, why) != STATUS_OK) return false;

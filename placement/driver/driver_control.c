@@ -270,7 +270,8 @@ static bool is_in_phase(const struct control_call *call) {
 static enum status check_nodes_heard(struct control_call *call) {
     uint64_t node_id = placement_driver_node_behind_restore(call->driver);
     if (node_id == 0) return STATUS_OK;
-    buf_printf(&call->text, "node %" PRIu64 " has yet to hear of the cluster's new state", node_id);
+    buf_printf(&call->text, "node %" PRIu64 " has not yet received the cluster's new state",
+               node_id);
     return STATUS_BUSY;
 }
 
@@ -370,7 +371,7 @@ static void change_phase(struct control_call *call) {
         answer_take(call, check_nodes_heard(call));
     } else if (asked->op == CONTROL_RESTORE_BEGIN &&
                !placement_driver_end_tls_only_leases(call->driver)) {
-        buf_printf(&call->text, "routers have yet to hear that a restore begins");
+        buf_printf(&call->text, "routers have not yet learned that a restore is beginning");
         answer_take(call, STATUS_BUSY);
     } else {
         propose_phase(call);

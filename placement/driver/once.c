@@ -14,9 +14,9 @@
 #include "placement/driver/internal.h"
 #include "placement/service/service.h"
 
-#define CANNOT_TELL                                                                              \
-    "placement cannot tell what became of an earlier attempt of this request: look whether the " \
-    "change is in effect, and otherwise run it again"
+#define CANNOT_TELL                                                                             \
+    "placement does not know the outcome of an earlier attempt of this request: check whether " \
+    "the change is in effect, and otherwise run it again"
 
 struct attempt {
     struct list_node in_attempts;

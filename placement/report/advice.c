@@ -311,7 +311,7 @@ void placement_advise_on_disks(struct placement_driver *driver, cJSON *list) {
                smallest->capacity_bytes >> 20);
     quantity_append_bytes(&note.what, range_bytes);
     if (count > 1) buf_printf(&note.what, "; %u disks are too small in all", count);
-    buf_printf(&note.advice, "it may lack room for a replica's snapshot; give it at least ");
+    buf_printf(&note.advice, "it may lack space for a replica's snapshot; give it at least ");
     quantity_append_bytes(&note.advice, PLAN_RANGES_PER_DISK_MIN * range_bytes);
     buf_printf(&note.advice, ", remove the node, or lower the setting " SETTING_RANGE_SIZE);
     add_take(list, &note);

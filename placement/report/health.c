@@ -140,15 +140,16 @@ static void judge_node(struct verdict *verdict, const struct placement_report_no
         find_lost(verdict, node, "has a data directory that was set back in time",
                   node->set_back_ms, "put its newest directory back");
     else if (!node->alive && node->probe.answers)
-        find(verdict, node, "runs, but placement does not hear it", seen,
+        find(verdict, node, "runs, but its heartbeats do not reach placement", seen,
              "check its --placement and the network between them");
     else if (!node->alive)
         find_lost(verdict, node, "is silent", seen,
                   "start it if it has stopped; else check whether its machine is overloaded");
     else if (node->probe.has_problem)
-        find(verdict, node, "does not serve clients", UNKNOWN_TIME,
-             "placement still hears it, so do not restart it yet: check whether its machine is "
-             "overloaded, read its log, and check its --advertise and the network to it");
+        find(
+            verdict, node, "does not serve clients", UNKNOWN_TIME,
+            "placement still receives its heartbeats, so do not restart it yet: check whether its "
+            "machine is overloaded, read its log, and check its --advertise and the network to it");
     if (node->disk_free_bytes.value <
         node->disk_bytes.value / 100 * PLACEMENT_DISK_FREE_PERCENT_MIN)
         find(verdict, node, "has a disk that is nearly full", node->disk_full_ms,
@@ -613,7 +614,7 @@ static void judge_cluster(struct verdict *verdict, const struct placement_report
              "if it persists, the members answer each other too slowly: check their disks and the "
              "network, or raise their --election-timeout-ms");
     } else if (!status->born) {
-        find(verdict, NULL, "the cluster is not born yet", status->leader_ms,
+        find(verdict, NULL, "the cluster is not formed yet", status->leader_ms,
              "start the missing nodes");
     } else {
         judge_majority(verdict, status);

@@ -13,7 +13,7 @@ static const struct {
     [STALL_OTHER] = {"other", TAKES_NO_WRITES,
                      "read the node's log; `flotilla admin range transfer-leader` gives the "
                      "range another leader"},
-    [STALL_WORKER] = {"worker", "has a worker that stands still",
+    [STALL_WORKER] = {"worker", "has a stalled worker",
                       "check whether its disk answers, and whether its machine is short of memory "
                       "or processor time"},
     [STALL_NO_ROOM] = {"no_room", "leads ranges and refuses their writes, as disks are full",
@@ -36,7 +36,7 @@ static const struct {
     [STALL_OVERLOAD] = {"overload", TAKES_NO_WRITES ": the node is overloaded",
                         "send less, or add nodes; a restart does not help. `flotilla admin hot` "
                         "shows the load"},
-    [STALL_LOCK] = {"lock", "turns writes away for a transaction that does not end",
+    [STALL_LOCK] = {"lock", "refuses writes because of a transaction that does not end",
                     "`flotilla admin contention` names it; it ends when all its ranges take "
                     "writes"},
     [STALL_UPDATE_LOCK] = {"update_lock", "keeps writes waiting for a lock for update",

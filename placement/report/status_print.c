@@ -251,7 +251,7 @@ void placement_status_print(const struct placement_status *status, struct buf *o
                    placement_status_word(status, status->unreported_node).text);
     if (status->ranges_oversized > 0)
         buf_printf(out,
-                   "OVERSIZED: %u ranges are too large and are not cut; `flotilla admin ranges` "
+                   "OVERSIZED: %u ranges are too large and are not split; `flotilla admin ranges` "
                    "names them\n",
                    status->ranges_oversized);
     print_held_back(status, out);

@@ -122,7 +122,8 @@ static void print_routers(const struct placement_upgrade *upgrade, struct buf *o
             buf_printf(out, ": has not learned of version %u yet\n", upgrade->cluster_version);
     }
     if (upgrade->may_lack_routers)
-        buf_printf(out, "placement has a new leader, which may not have heard all routers yet\n");
+        buf_printf(out,
+                   "placement has a new leader, to which some routers may not have reported yet\n");
 }
 
 static void add_routers(const struct placement_upgrade *upgrade, cJSON *object) {
@@ -145,11 +146,11 @@ static void add_routers(const struct placement_upgrade *upgrade, cJSON *object) 
 
 void placement_upgrade_explain_standby(const struct placement_upgrade *upgrade, struct buf *out) {
     buf_printf(out,
-               "the standby, cluster %016" PRIx64 ", is not ready for version %u. Restart its "
-               "servers and its follower with the new binary, and finalize it first; this cluster "
-               "hears of that within three intervals of its backup, or a minute. If the standby "
-               "is gone for good, or may stand still until it is upgraded, run `flotilla admin "
-               "upgrade finalize --force`",
+               "the standby, cluster %016" PRIx64
+               ", is not ready for version %u. Restart its servers and its follower with the new "
+               "binary, and finalize it first; this cluster learns of that within three intervals "
+               "of its backup, or a minute. If the standby is gone for good, or may stand still "
+               "until it is upgraded, run `flotilla admin upgrade finalize --force`",
                upgrade->standby_behind, placement_upgrade_target(upgrade));
 }
 

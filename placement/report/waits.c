@@ -51,7 +51,7 @@ bool placement_say_operator_wait(const struct placement_driver *driver,
             buf_printf(text, "node %s to receive a snapshot and catch up",
                        word_of(driver, step->to).text);
         else
-            buf_printf(text, "the other voters to do without node %s",
+            buf_printf(text, "the other voters to be ready for the removal of node %s",
                        word_of(driver, step->from).text);
         break;
     case PLAN_STEP_LEAD:
@@ -101,8 +101,9 @@ static void say_turn(const struct placement_status *status, struct buf *text) {
     if (status->problem_total > status->problem_count)
         buf_printf(text, "placement has too many problems to list: see `flotilla admin status`");
     else if (status->operator_count > 0)
-        buf_printf(text, "waits for its turn behind the operators of other ranges: see `flotilla "
-                         "admin operators list`");
+        buf_printf(
+            text,
+            "is queued behind the operators of other ranges: see `flotilla admin operators list`");
     else
         buf_printf(text, "waits for placement's next round of planning");
 }

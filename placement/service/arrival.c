@@ -332,9 +332,9 @@ static enum status admit(struct placement_driver *driver, struct buf *why) {
     ASSERT(arrival->phase == ASKING && arrival->proposed_term == 0); /* A1 */
     arrival->phase = choose(driver);
     if (arrival->phase == ASKING) {
-        buf_printf(why, "this member has moved, and waits until the others miss its former "
-                        "process, or a majority has moved too: list the present addresses of all "
-                        "members in --join");
+        buf_printf(why, "this member has moved, and waits until the others notice that its former "
+                        "process is gone, or a majority has moved too: list the present addresses "
+                        "of all members in --join");
         return STATUS_UNAVAILABLE;
     }
     arrival->former_site = driver->state.site;

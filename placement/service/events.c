@@ -253,7 +253,7 @@ static void follow_node(struct placement_driver *driver, const struct plan_node 
     struct placement_event state = {.kind = "node_state", .node_id = node->node_id};
     if (!node->alive && !seen->told_down)
         tell_node(driver, down, seen->left ? "has stopped" : "is silent");
-    if (node->alive && seen->told_down) tell_node(driver, up, "is heard again");
+    if (node->alive && seen->told_down) tell_node(driver, up, "is reachable again");
     if (node->state != seen->told_state) tell_node(driver, state, states[node->state]);
     seen->told_down = !node->alive;
     seen->told_state = (uint8_t)node->state;
@@ -265,11 +265,11 @@ static void follow_alarm(struct placement_driver *driver, enum placement_alarm a
                                        "ranges have no known leader"},
         [PLACEMENT_ALARM_UNDER_REPLICATED] = {"no range is under-replicated any more",
                                               "ranges are under-replicated"},
-        [PLACEMENT_ALARM_PROBLEMS] = {"nothing holds placement up any more",
+        [PLACEMENT_ALARM_PROBLEMS] = {"nothing blocks placement any more",
                                       "problems hold placement up"},
         [PLACEMENT_ALARM_CLOCK] = {"placement's clock is trusted again",
                                    "placement's clock is ahead"},
-        [PLACEMENT_ALARM_MEMBER] = {"every member of placement is heard again",
+        [PLACEMENT_ALARM_MEMBER] = {"every member of placement is reachable again",
                                     "a member of placement is silent"},
     };
     uint64_t since_us = driver->planning.alarms_us[alarm];

@@ -99,7 +99,7 @@ static uint64_t nearest_member(struct placement_driver *driver) {
 static void hand_over(struct placement_driver *driver, uint64_t member_id, bool was_kept) {
     struct buf reason = {0};
     buf_printf(&reason,
-               "member %" PRIu64 " offered placement's lead to member %" PRIu64
+               "member %" PRIu64 " offered placement's leadership to member %" PRIu64
                ", which is nearer to the nodes that write: a round trip of %" PRIu64
                " us on average, instead of %" PRIu64 " us",
                driver->config.member_id, member_id, mean_round_trip_us(driver, member_id),

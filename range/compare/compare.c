@@ -115,7 +115,7 @@ void range_compare_apply_verdict(struct range_replica *replica, const struct raf
     struct range_verdict verdict;
     enum status status = range_verdict_decode(body, &verdict);
     if (status != STATUS_OK)
-        range_apply_fail(replica, entry, "its verdict: %s", status_text(status));
+        range_apply_fail(replica, entry, "its comparison's result: %s", status_text(status));
     const struct range_comparison *comparison = replica->comparing->under_way;
     if (comparison && comparison->own.index <= verdict.index) end(replica);
     if (verdict.span_version == replica->descriptor.epoch.span_version) {

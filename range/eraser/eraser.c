@@ -191,7 +191,7 @@ static void take_outcome(const struct range_eraser *eraser, struct range_eraser_
                          const struct storage_erase_result *result) {
     if (result->phase == STORAGE_ERASE_NO_ROOM) {
         node->lacks_room = true;
-        fail(node, "its disk has too little room above the reserve to rewrite its files");
+        fail(node, "its disk has too little space above the reserve to rewrite its files");
     } else if (result->phase == STORAGE_ERASE_FAILED) {
         fail(node, "it cannot read or rewrite its files; see its log");
     } else if (eraser->step == RANGE_ERASER_FILES) {

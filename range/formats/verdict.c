@@ -86,6 +86,6 @@ enum status range_verdict_decode(struct slice body, struct range_verdict *ret_ve
 enum status range_verdict_check(struct slice body, struct buf *why) {
     struct range_verdict verdict;
     enum status status = range_verdict_decode(body, &verdict);
-    if (status != STATUS_OK) buf_printf(why, "its verdict of a comparison is malformed");
+    if (status != STATUS_OK) buf_printf(why, "its result of a comparison is malformed");
     return status;
 }

@@ -148,7 +148,7 @@ static void lost(struct range_worker *worker, const struct range_peer *peer, uin
     log_info("range_node_lost",
              "node=%" PRIu64 " worker=%u lost_node=%" PRIu64 " lost_worker=%u reason=\"%s\"",
              worker->store->config.node_id, worker->index, peer->by_node.id, index,
-             change == RESTARTED ? "another run of it is heard" : "silent");
+             change == RESTARTED ? "it has restarted" : "silent");
     tell_ranges(worker, peer, change);
 }
 

@@ -32,10 +32,10 @@ static const char *objection(const struct range_replica *replica,
     if (measure->between_keys.smaller_bytes <= split_bytes / PART_DIVISOR)
         return "nearly all of it is the versions and request records of one key";
     if (!range_may_begin_at(replica->worker->store, slice_from_buf(&measure->between_keys.key)))
-        return "the rows of leases, holds and idempotency keys are cut only after `flotilla admin "
-               "settings set spread-leases on`";
+        return "the rows of leases, holds and idempotency keys are split only after `flotilla "
+               "admin settings set spread-leases on`";
     if (!range_store_has(replica->worker->store, FEATURE_SPLITS_IN_GROUPS))
-        return "a group of keys is cut only after `flotilla admin upgrade finalize`";
+        return "a group of keys is split only after `flotilla admin upgrade finalize`";
     return NULL;
 }
 

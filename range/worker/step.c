@@ -107,7 +107,7 @@ static enum fate step_answer(struct range_worker *worker, uint64_t from_node,
     if (!replica) return DROPPED;
     if (range_answer_decode(bytes, &answer) != STATUS_OK)
         return refuse(worker, from_node, envelope->range_id, NULL,
-                      SLICE_LITERAL("its bytes are no message"));
+                      SLICE_LITERAL("its bytes are not a valid message"));
     range_compare_hear(replica, from_node, &answer);
     return STEPPED;
 }
@@ -127,7 +127,7 @@ static enum fate step_envelope(struct range_worker *worker, uint64_t from_node,
     }
     struct raft_message message;
     struct decoder in = decoder_make(envelope->message);
-    struct slice malformed = SLICE_LITERAL("its bytes are no message");
+    struct slice malformed = SLICE_LITERAL("its bytes are not a valid message");
     if (raft_decode_message(&in, &worker->arena, &message) != STATUS_OK)
         return refuse(worker, from_node, envelope->range_id, NULL, malformed);
     enum fate fate = decoder_finished(&in)

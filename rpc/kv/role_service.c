@@ -42,7 +42,8 @@ static void on_role(void *ctx, const struct control_reply *reply) {
         if (is_known)
             rpc_call_reply_message(call, &service->answer.base);
         else
-            rpc_call_fail(call, RPC_UNAVAILABLE, "placement has not told the cluster's role");
+            rpc_call_fail(call, RPC_UNAVAILABLE,
+                          "placement has not reported the cluster's role yet");
     }
 }
 

@@ -14,7 +14,7 @@
 
 #define RPC_LEDGER_METRICS(X)              \
     X(ledgers_abandoned, GAUGE, "ledgers", \
-      "ledgers in the led ranges that a command has left paused when it died")
+      "ledgers, in ranges that this node leads, that an interrupted command has left paused")
 
 METRICS_DECLARE(RPC_LEDGER_METRICS)
 void rpc_ledger_metrics_register(void); /* once per process, before threads start */

@@ -78,9 +78,9 @@ uint64_t placement_client_answers(const struct placement_client *client) {
 
 /* ---- calls that find the leader ---- */
 
-#define NO_CONTROL                                                                \
-    "the server is no placement, or is too old for backups, restores and feeds: " \
-    "upgrade all servers, then run `flotilla admin upgrade finalize`"
+#define NO_CONTROL                                                                             \
+    "the server is not placement, or is too old for backups, restores and feeds: upgrade all " \
+    "servers, then run `flotilla admin upgrade finalize`"
 
 struct placement_call {
     uint32_t timeout_ms; /* of one attempt */

@@ -181,7 +181,8 @@ enum status placement_address_from_proto(const Flotilla__V1__PlacementNodeAddres
     if (from->node_id == 0) problem = "belongs to node 0, which is none";
     if (problem) {
         log_error("placement_address",
-                  "node=%" PRIu64 " address=\"%.*s\" error=\"placement told an address that %s\"",
+                  "node=%" PRIu64
+                  " address=\"%.*s\" error=\"placement reported an address that %s\"",
                   from->node_id, (int)(address.len < 64 ? address.len : 64),
                   (const char *)address.data, problem);
         return STATUS_INVALID;

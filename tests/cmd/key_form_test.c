@@ -104,12 +104,12 @@ Test(key_form, a_tuple_has_every_type_that_the_clients_pack) {
 
 Test(key_form, nothing_is_guessed) {
     static const char *const cases[][2] = {
-        {"issuer", "begins with ("}, {"(issuer)", "at byte 2, that is no number"},
+        {"issuer", "begins with ("}, {"(issuer)", "at byte 2, that is not a number"},
         {"('a')", "double quotes"},  {"(007)", "leading zeros"},
         {"(1 2)", "a comma"},        {"(1]", "a comma"},
         {"(1", "closing bracket"},   {"(,)", "an element"},
-        {"(1) 2", "more follows"},   {"(1.)", "no number"},
-        {"(0x10)", "no number"},     {"(1e999)", "too large"},
+        {"(1) 2", "more follows"},   {"(1.)", "not a number"},
+        {"(0x10)", "not a number"},  {"(1e999)", "too large"},
         {"(1e39f)", "too large"},    {"(\"a)", "not closed"},
         {"(\"\\xff\")", "UTF-8"},    {"(\"\\ud83d\")", "surrogate"},
         {"(\"\\q\")", "backslash"},  {"(\"a\"..., 1)", "must end"},

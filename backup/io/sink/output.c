@@ -129,8 +129,8 @@ enum status backup_output_open(struct backup_line_style style, struct buf *error
     if (fstat(STDOUT_FILENO, &file) != 0 ||
         (S_ISSOCK(file.st_mode) &&
          !(has_socket_option(SO_DOMAIN, AF_UNIX) && has_socket_option(SO_TYPE, SOCK_STREAM)))) {
-        buf_printf(error, "standard output cannot tell what its reader has received; use a file, a "
-                          "pipe or a Unix stream socket");
+        buf_printf(error, "this kind of standard output does not confirm what its reader has "
+                          "received; use a file, a pipe or a Unix stream socket");
         return STATUS_INVALID;
     }
     struct output *output = MEMORY_NEW(struct output);

@@ -31,7 +31,7 @@ static const struct row {
     {NULL, 412, STATUS_EXISTS, NULL},
     {NULL, 429, STATUS_BUSY, NULL},
     {NULL, 501, STATUS_UNSUPPORTED, "use a server with conditional writes"},
-    {NULL, 507, STATUS_NO_SPACE, "make room on the server"},
+    {NULL, 507, STATUS_NO_SPACE, "free some space on the server"},
 };
 
 static const struct {

@@ -45,12 +45,12 @@ struct options {
 #define COLUMN(name, role, help) TEXT(name "-column", column_names[role], "the column with " help)
 
 static const struct config_option option_table[] = {
-    FLAG("dry-run", dry_run, "judge the file, but write nothing"),
+    FLAG("dry-run", dry_run, "check the file, but write nothing"),
     FLAG("seal", seal,
          "at the end, let the file's accounts take live transfers, and never an import again"),
-    OPTION_OF(
-        struct options, "and", CONFIG_LIST, more_files, "", "", 0, 0,
-        "one more file, merged by date; the flags for reading it follow, and none carry over"),
+    OPTION_OF(struct options, "and", CONFIG_LIST, more_files, "", "", 0, 0,
+              "one more file, merged by date; give the flags for reading it after this one, since "
+              "none carry over"),
     TEXT("currency", currency,
          "the currency of the rows that name none, and of their new accounts"),
     TEXT("decimals", decimals, "the decimals of new accounts in --currency; if empty, the usual"),
@@ -68,7 +68,8 @@ static const struct config_option option_table[] = {
     CHOICE("decimal-mark", decimal_mark, "auto", "point|comma",
            "point or comma; auto needs an amount that proves it"),
     FLAG("minor-units", minor_units, "amounts are in the currency's smallest unit, such as cents"),
-    FLAG("major-units", major_units, "amounts are not; needed only if none has decimals"),
+    FLAG("major-units", major_units,
+         "amounts are in whole units, such as euros; needed only if no amount has decimals"),
     CHOICE("date-format", date_format, "auto", "dmy|mdy|ymd|unix|unix-ms|excel",
            "dmy, mdy, ymd, unix, unix-ms or excel; auto needs a date that proves the order"),
     TEXT("time-zone", time_zone,

@@ -174,7 +174,7 @@ static void gather(struct plan_round *round, const struct plan_set *set) {
         if (!plan_transfer(round, PLAN_COLOCATE, range, to,
                            "it is one of %" PRIu32
                            " ranges that commit together, with range %" PRIu64
-                           "; node %s has room to lead them",
+                           "; node %s has the capacity to lead them",
                            set->count, view->ranges[set->ranges[i == 0]].range_id,
                            plan_word(round->view, view->nodes[to].node_id).text))
             return;

@@ -394,7 +394,7 @@ static void commit(struct router_transaction *transaction) {
         return;
     }
     if (transaction->batch && !coordinator_batch_decide(transaction)) {
-        log_error("router_group_undecided", "reason=\"a range's verdicts are malformed\"");
+        log_error("router_group_undecided", "reason=\"a range's votes are malformed\"");
         coordinator_end(transaction);
         return;
     }
@@ -678,7 +678,7 @@ static void on_finished(struct participant *participant, const struct router_rep
         /* Recovery hears this of a commit, too, when its coordinator has said FORGET since. */
         if (transaction->commit_ts > 0 && transaction->role == COORDINATOR_OWNER)
             log_error("router_transaction_rolled_back",
-                      "commit_ts=%" PRIu64 " reason=\"all its parts were locked\"",
+                      "commit_ts=%" PRIu64 " reason=\"all its participants were locked\"",
                       transaction->commit_ts);
         transaction->commit_ts = 0;
         pass_over_anchor(participant, outcome->detail);

@@ -94,8 +94,8 @@ static void fail_unary(struct pending *pending, enum router_code code, const cha
 }
 
 void kv_pending_finish(struct pending *pending, const struct router_reply *reply) {
-    static const char doubt[] = "the node that had the write did not say what became of it, and a "
-                                "second attempt has failed";
+    static const char doubt[] =
+        "the node that had the write did not report its outcome, and a second attempt has failed";
     struct kv_client *client = pending->home;
     withdraw(pending);
     forget_left(pending);

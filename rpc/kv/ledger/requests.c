@@ -22,7 +22,7 @@ static bool read_leg(const Flotilla__V1__Leg *from, struct ledger_leg *leg, stru
         return true;
     if (txn_amount_parse(amount, &leg->amount)) return true;
     buf_printf(error,
-               "the amount %s is no integer; give it in the currency's smallest unit, such as "
+               "the amount %s is not an integer; give it in the currency's smallest unit, such as "
                "-1050 for a debit of 10.50",
                log_bytes(amount));
     return false;

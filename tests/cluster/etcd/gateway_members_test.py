@@ -51,7 +51,7 @@ class Members(unittest.TestCase):
         c.placement.kill()
         self.assertEqual(c.router.stop(), 0)
         c.router.start()
-        self.assertIn("UNAVAILABLE this gateway has not heard", refusal(listed, addresses[3]))
+        self.assertIn("UNAVAILABLE this gateway has not yet", refusal(listed, addresses[3]))
         self.assertEqual(listed(addresses[1]), everyone)
         c.placement.start()
         until = time.monotonic() + 3  # while placement gathers the reports

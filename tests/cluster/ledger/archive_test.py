@@ -226,7 +226,7 @@ class Archive(unittest.TestCase):
         mistakes: tuple[tuple[list[str], int, str], ...] = (
             ([], 2, "give one of"), (["small", "--key", "a"], 2, "give one of"),
             (["small", "--account", ""], 2, "is empty"), (["acct/a"], 2, "give --key"),
-            (["--prefix", "@ledger:small/"], 2, "lies in a ledger"),
+            (["--prefix", "@ledger:small/"], 2, "belongs to a ledger"),
             (["--prefix", "@"], 1, "ledgers are left out"), (["none"], 1, "no ledger"),
             (["small", "--account", "bob"], 1, "no account"),
             (["--key", "none"], 1, "no journal"))

@@ -159,14 +159,15 @@ class Commands(unittest.TestCase):
         self.assertEqual(self.flotilla("ledger", "accounts", self.name)[1], "")
 
     def test_an_amount_is_never_guessed(self) -> None:
-        for amount, why in (("10", "write -10.00"), ("10,00", "without commas"), ("", "no amount"),
-                            ("1.000", "too many decimals"), ("9" * 40 + ".0", "too large")):
+        for amount, why in (("10", "write -10.00"), ("10,00", "without commas"),
+                            ("", "not an amount"), ("1.000", "too many decimals"),
+                            ("9" * 40 + ".0", "too large")):
             self.assertIn(why, self.ledger("transfer", "t", f"ada=-{amount}", "fees=10.00", code=2))
-        self.assertIn("no integer", self.ledger("transfer", "t", "ada=-1.00", "fees=1.00",
-                                                "--minor-units", code=2))
+        self.assertIn("not an integer", self.ledger("transfer", "t", "ada=-1.00", "fees=1.00",
+                                                    "--minor-units", code=2))
         self.assertIn("EUR sum to -0.30",
                       self.ledger("transfer", "t", "ada=-1.00", "fees=0.70", code=2))
-        self.assertIn("no leg", self.ledger("transfer", "t", "ada", "fees=1.00", code=2))
+        self.assertIn("not a leg", self.ledger("transfer", "t", "ada", "fees=1.00", code=2))
         self.assertIn("no account adda",
                       self.ledger("transfer", "t", "adda=-1.00", "fees=1.00", code=1))
         self.assertIn("decimal point", self.ledger("update", "ada", "--ceiling", "500", code=2))
@@ -185,8 +186,8 @@ class Commands(unittest.TestCase):
 
     def test_a_leg_is_no_id_and_a_year_no_version(self) -> None:
         self.assertIn("the id is missing", self.ledger("reverse", "--of", "x", "ada=2.00", code=2))
-        self.assertIn("no version", self.ledger("account", "ada", "--at", "2026", code=2))
-        self.assertIn("no version", self.ledger("entries", "ada", "--after", "20261201", code=2))
+        self.assertIn("not a version", self.ledger("account", "ada", "--at", "2026", code=2))
+        self.assertIn("not a version", self.ledger("entries", "ada", "--after", "20261201", code=2))
 
     def test_terms_and_states(self) -> None:
         self.assertIn("unchanged", self.ledger("open", "ada", "EUR"))

@@ -272,7 +272,7 @@ class WithoutTls(unittest.TestCase):
             for hosts in "a,*.example", "http://db.example":
                 code, _, error = cluster.run(["placement", "--data-dir", c.path("unused"),
                                               "--listen", "127.0.0.1:0", "--console-hosts", hosts])
-                self.assertEqual((code, "is no host name" in error), (2, True), error)
+                self.assertEqual((code, "is not a host name" in error), (2, True), error)
 
     def test_a_node_takes_no_user_on_trust_from_a_caller_in_plaintext(self) -> None:
         allow = ["--insecure", "--tls-mode", "allow"]

@@ -134,7 +134,7 @@ class Incidents(unittest.TestCase):
         show("overview")
         see("overview", "keeps others waiting.*nightly-close")
         self.look("blocked")
-        self.click(".verdict a", "See who is in the way")
+        self.click(".verdict a", "See the blocking transaction")
         see("contention", f"In the way.*nightly-close.*{key}.*flotilla admin activity end")
         self.assertLessEqual(self.clicks, 3)
         self.look("contention")

@@ -102,8 +102,8 @@ Test(plan_colocate, rules_for_leaders_come_first) {
     given.rules[0].leader_level = 0;
     cr_assert_str_eq(planned(), "1:>2");
     cr_assert_str_eq(planner_operator(given.planner, 1)->reason,
-                     "it is one of 2 ranges that commit together, with range 2; node 2 has room to "
-                     "lead them");
+                     "it is one of 2 ranges that commit together, with range 2; node 2 has the "
+                     "capacity to lead them");
 }
 
 Test(plan_colocate, balancing_leaves_a_set_alone_until_the_scheduler_is_paused) {
