@@ -53,7 +53,7 @@ static const struct config_table add_table = {
     .command = "admin members add",
     .synopsis = "Prints the command that starts a new member, then shows its progress until it has "
                 "joined, caught up and become a voter. A member that would make the number of "
-                "voters even becomes a standby.",
+                "voters even stays a learner.",
     .examples = "  flotilla admin members add --address db4.example:7001\n",
     TABLE_OPTIONS(add_options),
 };
@@ -68,7 +68,7 @@ static const struct config_option remove_options[] = {
 
 static const struct config_table remove_table = {
     .command = "admin members remove",
-    .synopsis = "Removes a member of placement and waits until it is gone. A standby takes its "
+    .synopsis = "Removes a member of placement and waits until it is gone. A learner takes its "
                 "place, and a leader hands over first. The member's process exits, and its data "
                 "directory cannot be used again.",
     .examples = "  flotilla admin members remove --member 3\n",

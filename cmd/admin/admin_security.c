@@ -98,7 +98,7 @@ static void print_first_expiry(const cJSON *servers, struct buf *lines) {
     cJSON_ArrayForEach(server, servers) {
         uint64_t expiry_s = admin_number(server, "expiry_s");
         if (expiry_s == 0)
-            buf_printf(lines, "TLS: %s did not report its security settings\n",
+            buf_printf(lines, "TLS: %s did not report its security settings; ask again\n",
                        admin_text(server, "address"));
         else if (!first || expiry_s < admin_number(first, "expiry_s"))
             first = server;
