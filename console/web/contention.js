@@ -55,27 +55,22 @@ const COLUMNS = [
 ];
 
 export default {
-    path: "contention",
-    title: "Contention",
-    icon: "M6 11h12v9H6zM9 11V7a3 3 0 0 1 6 0v4",
-    /** @param {Record<string, string>} parameters */
-    load: ({offset}) => get("contention", {offset, limit : PAGE}),
-    /** @param {Contention} answer */
-    render : ({blockers = [], waits, total, waiting, nodes_missing : missing}) =>
-        [blockers.length > 0 && card("In the way", "The holder at the head of each chain of waits",
-                                     table("Blocking transactions", BLOCKER_COLUMNS, blockers)),
-         card(format.counted(waiting, "waiting request"),
-              [
-                  waiting > total ? `Only the longest ${format.count(total)} are listed`
-                                  : "The longest first",
-                  missing > 0 && h("span.note.warn", `without ${format.counted(missing, "node")}`)
-              ],
-              total > 0 ? table("Waiting requests", COLUMNS, waits)
-                        : empty(missing > 0 ? "No wait was reported"
-                                            : "No request is waiting for a lock"),
-              pager(waits.length, total)),
-         h("p.footnote",
-           "Nodes are asked once a second, so shorter waits may be missed. Keys that you ",
-           "may not read are redacted."),
-],
+  path: "contention",
+  title: "Contention",
+  icon: "M6 11h12v9H6zM9 11V7a3 3 0 0 1 6 0v4",
+  /** @param {Record<string, string>} parameters */
+  load: ({ offset }) => get("contention", { offset, limit: PAGE }),
+  /** @param {Contention} answer */
+  render: ({ blockers = [], waits, total, waiting, nodes_missing: missing }) => [
+    blockers.length > 0 && card("In the way", "The holder at the head of each chain of waits",
+      table("Blocking transactions", BLOCKER_COLUMNS, blockers)),
+    card(format.counted(waiting, "waiting request"),
+      [waiting > total ? `Only the longest ${format.count(total)} are listed` : "The longest first",
+        missing > 0 && h("span.note.warn", `without ${format.counted(missing, "node")}`)],
+      total > 0 ? table("Waiting requests", COLUMNS, waits)
+        : empty(missing > 0 ? "No wait was reported" : "No request is waiting for a lock"),
+      pager(waits.length, total)),
+    h("p.footnote", "Nodes are asked once a second, so shorter waits may be missed. Keys that you ",
+      "may not read are redacted."),
+  ],
 };

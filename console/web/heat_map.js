@@ -209,23 +209,20 @@ export default {
     }
     if (map.rows.length === 0) {
       const untold = map.columns.length === 0 || map.columns.some((c) => c.nodes_missing > 0);
-      return [
-          toolbar(plot, kind, parameters),
-          h("section.card",
-            empty(`No ${kind} were seen in this period`,
-                  untold ? "There may have been some: not every node has reported for this time."
-                         : `They show here within seconds. Try \`flotilla bench ${workload}\`.`))
-      ];
+      return [toolbar(plot, kind, parameters), h("section.card",
+        empty(`No ${kind} were seen in this period`,
+          untold ? "There may have been some: not every node has reported for this time."
+            : `They show here within seconds. Try \`flotilla bench ${workload}\`.`))];
     }
     return [
-        toolbar(plot, kind, parameters),
-        h("div.heat-page",
-          card(`${format.sentence(kind)} by key`, scale(plot.layout), picture(plot, kind, redraw)),
-          card("Hottest keys", `of ${format.rate(map.operations)} ${kind}`, hottest(map))),
-        h("p.footnote", map.restricted && RESTRICTED,
-          "Keys are sampled, and count up to their second slash, or a tuple's second element. ",
-          "A line marks where a range begins; on the right are its id and its leader, as of now. ",
-          "Hatched: nothing is known. Blue at the top: a node did not report."),
+      toolbar(plot, kind, parameters),
+      h("div.heat-page",
+        card(`${format.sentence(kind)} by key`, scale(plot.layout), picture(plot, kind, redraw)),
+        card("Hottest keys", `of ${format.rate(map.operations)} ${kind}`, hottest(map))),
+      h("p.footnote", map.restricted && RESTRICTED,
+        "Keys are sampled, and count up to their second slash, or a tuple's second element. ",
+        "A line marks where a range begins; on the right are its id and its leader, as of now. ",
+        "Hatched: nothing is known. Blue at the top: a node did not report."),
     ];
   },
 };

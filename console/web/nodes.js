@@ -10,19 +10,19 @@ import { badge, card, empty, meter, nodeColour, nodeLink, PAGE, pager, table } f
 const DISK_SHARE_HIGH = 0.85;
 
 function state(node) {
-    const heard = node.seen_ms_ago === null ? "no heartbeat yet"
-                                            : `seen ${format.duration(node.seen_ms_ago)} ago`;
-    if (node.down) return [ badge("bad", "Down"), h("small", heard) ];
-    if (!node.alive) return [ badge("warn", "Late"), h("small", heard) ];
-    if (node.problem) return [ badge("bad", "Does not serve"), h("small.reason", node.problem) ];
-    if (node.unfit && node.state === "up") {
-        return [ badge("warn", "Unfit"), h("small", `for ${format.duration(node.unfit_ms)}`) ];
-    }
-    return [
-        node.state === "up" ? badge("good", "Up") : badge("info", format.sentence(node.state)),
-        node.activity?.insecure && h("small", "accepts plaintext"),
-        node.answers && !node.activity && h("small", "too old to report its load"),
-    ];
+  const heard = node.seen_ms_ago === null
+    ? "no heartbeat yet" : `seen ${format.duration(node.seen_ms_ago)} ago`;
+  if (node.down) return [badge("bad", "Down"), h("small", heard)];
+  if (!node.alive) return [badge("warn", "Late"), h("small", heard)];
+  if (node.problem) return [badge("bad", "Does not serve"), h("small.reason", node.problem)];
+  if (node.unfit && node.state === "up") {
+    return [badge("warn", "Unfit"), h("small", `for ${format.duration(node.unfit_ms)}`)];
+  }
+  return [
+    node.state === "up" ? badge("good", "Up") : badge("info", format.sentence(node.state)),
+    node.activity?.insecure && h("small", "accepts plaintext"),
+    node.answers && !node.activity && h("small", "too old to report its load"),
+  ];
 }
 
 const identity = (node) => [

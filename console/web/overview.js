@@ -35,10 +35,9 @@ function finding({ node, what, advice, since_ms_ago: sinceMs, since_at_least: at
 
 function health({ healthy, findings, problems, notes = [] }) {
   if (healthy) {
-      return verdict(
-          "good", "The cluster is healthy",
-          h("p", "Every node is up and serves. Every range has a leader and all its replicas."),
-          notes.length > 0 && h("ul.findings", notes.map(finding)));
+    return verdict("good", "The cluster is healthy",
+      h("p", "Every node is up and serves. Every range has a leader and all its replicas."),
+      notes.length > 0 && h("ul.findings", notes.map(finding)));
   }
   return verdict("bad", "The cluster is not healthy", h("ul.findings", findings.map(finding),
     problems.map(({ range, text }) =>
@@ -62,10 +61,10 @@ function inTheWay(contention) {
   const who = [client?.name, client?.user && `user ${client.user}`, client?.address]
     .filter(Boolean).join(", ");
   return verdict("warn", "A transaction keeps others waiting",
-                 h("p", who ? [ "Its client is ", h("strong", who), ". " ] : "",
-                   `It has held a lock for ${format.duration(heldMs)}, with `,
-                   `${format.counted(waiting, "request")} behind it. `,
-                   h("a", {href : linkTo("contention")}, "See the blocking transaction")));
+    h("p", who ? ["Its client is ", h("strong", who), ". "] : "",
+      `It has held a lock for ${format.duration(heldMs)}, with `,
+      `${format.counted(waiting, "request")} behind it. `,
+      h("a", { href: linkTo("contention") }, "See the blocking transaction")));
 }
 
 const insecure = () => verdict("warn", "INSECURE: plaintext is accepted",
@@ -110,17 +109,16 @@ function tiles(cluster) {
     tile(linkTo("slow-writes"), ...writeLatency(load)));
 }
 
-const charts =
-    (load) => [h("div.toolbar", h("h2", "Load"), periods()),
-               h("div.halves",
-                 card("Operations per second", legend(RATES), lineChart(load, RATES, format.rate)),
-                 card("Time of a client's write", legend(CLIENT_LATENCIES),
-                      lineChart(load, CLIENT_LATENCIES, format.micros)),
-                 card("Time of a write at its leader", legend(LATENCIES),
-                      lineChart(load, LATENCIES, format.micros))),
-               load.columns.some((column) => column.nodes_missing > 0) &&
-                   h("p.footnote",
-                     "At times some nodes did not report. Their load is not in these lines."),
+const charts = (load) => [
+  h("div.toolbar", h("h2", "Load"), periods()),
+  h("div.halves",
+    card("Operations per second", legend(RATES), lineChart(load, RATES, format.rate)),
+    card("Time of a client's write", legend(CLIENT_LATENCIES),
+      lineChart(load, CLIENT_LATENCIES, format.micros)),
+    card("Time of a write at its leader", legend(LATENCIES),
+      lineChart(load, LATENCIES, format.micros))),
+  load.columns.some((column) => column.nodes_missing > 0) &&
+    h("p.footnote", "At times some nodes did not report. Their load is not in these lines."),
 ];
 
 function memberState({ alive }) {

@@ -20,13 +20,12 @@ const identity = ({ host, address, version }) =>
 
 /** @param {Router} router */
 function state({ activity, seen_ms_ago: agoMs }) {
-    if (!activity)
-        return [ badge("bad", "Silent"), h("small", `seen ${format.duration(agoMs)} ago`) ];
-    return [
-        activity.serves ? badge("good", "Up") : badge("warn", "Not ready"),
-        h("small", `started ${format.duration(activity.uptime_ms)} ago`),
-        activity.insecure && h("small", "accepts plaintext"),
-    ];
+  if (!activity) return [badge("bad", "Silent"), h("small", `seen ${format.duration(agoMs)} ago`)];
+  return [
+    activity.serves ? badge("good", "Up") : badge("warn", "Not ready"),
+    h("small", `started ${format.duration(activity.uptime_ms)} ago`),
+    activity.insecure && h("small", "accepts plaintext"),
+  ];
 }
 
 /** @type {{title: string, numeric?: boolean, cell: (router: Router) => unknown}[]} */
