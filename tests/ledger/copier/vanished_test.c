@@ -165,7 +165,7 @@ Test(ledger_copier_vanished, the_advice_brings_back_what_was_booked_amid_the_del
     past = (struct ledger_snapshot){0};
     take_snapshot();
     const uint64_t amid = delete_raw(PREFIX);
-    const struct ledger_snapshot torn = past;
+    struct ledger_snapshot torn = past;
     past = whole;
     expect_refusal(FROM(RESTORE, moment), calls_format("Choose version %" PRIu64, amid));
     expect_refusal(FROM(RESTORE, moment), calls_format("again with version %" PRIu64, first));
@@ -173,6 +173,7 @@ Test(ledger_copier_vanished, the_advice_brings_back_what_was_booked_amid_the_del
     past = torn;
     expect_refusal(FROM(RESTORE, amid), "damaged");
     succeed_observed(FROM(RESTORE, amid, .accepts_damage = true));
+    ledger_snapshot_clear(&torn);
     past = whole;
     succeed_observed(FROM(RESTORE, first));
     succeed(TASK(RESUME));
@@ -192,6 +193,7 @@ Test(ledger_copier_vanished, giving_up_a_copy_does_not_hide_the_raw_deletion) {
         expect(run_until(FROM(RESTORE, before), count), KILLED);
     observe();
     succeed_observed(TASK(DROP));
+    ledger_snapshot_clear(&past);
     past = early;
     expect_refusal(FROM(RESTORE, moment), EARLY "1 later");
     expect_refusal(FROM(RESTORE, moment), calls_format("Choose version %" PRIu64, before));
