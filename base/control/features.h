@@ -26,7 +26,7 @@
     X(MAINTENANCE, 4, "consistency checks and unsafe recoveries")                          \
     X(BACKUPS, 5, "backups, restores and feeds")                                           \
     X(LEASES, 5, "leases, holds and etcd's calls")                                         \
-    X(SHARED_STEPS, 5, "groups of writes, early steps and batched heartbeats")             \
+    X(SHARED_STEPS, 5, "batches of writes, early steps and batched heartbeats")            \
     X(PLAIN_MARKS, 5, "marks of plain writes")                                             \
     X(RECORD_EXPIRY, 5, "windows of request ids")                                          \
     X(CLOSED_TIMESTAMPS, 5, "closed timestamps")                                           \
@@ -40,10 +40,10 @@
     X(IDEMPOTENCY_KEYS, 6, "idempotency keys")                                             \
     X(HOLD_STATES, 6, "the state, extensions, steps and parts of a hold")                  \
     X(RENEWALS_IN_MEMORY, 6, "renewals of leases in memory")                               \
-    X(LOCK_LINES, 6, "lines of waiters for a lock")                                        \
+    X(LOCK_LINES, 6, "wait queues of locks")                                               \
     X(SPREAD_LEASES, 6, "leases over several ranges")                                      \
     X(SHORT_KEYS, 6, "reserved keys without their prefix")                                 \
-    X(GUARDED_GROUPS, 6, "groups of writes with guards or reserved keys")                  \
+    X(GUARDED_GROUPS, 6, "batches of writes with guards or reserved keys")                 \
     X(UNMARKED_RELEASES, 6, "releases that leave no mark")                                 \
     X(FENCES, 6, "fences and large deletions of etcd's API")                               \
     X(GATEWAY_REPORTS, 6, "lists of etcd gateways")                                        \
@@ -70,14 +70,14 @@
     X(STAGED_TABLES, 7, "staged tables, and restores that processes share")                \
     X(LONG_SCANS, 7, "history holds of scans, and positions in the scans of feeds")        \
     X(STANDBYS, 7, "standby clusters")                                                     \
-    X(LARGE_GROUPS, 7, "large groups of writes, and releases with their own fates")        \
+    X(LARGE_GROUPS, 7, "large batches, and releases with their own outcomes")              \
     X(CONFINED_EVALUATION, 8, "commands that see only the locks of their own range")       \
     X(HOLD_GIVE_BACKS, 8, "give-backs that are dropped if their key is gone")              \
     X(ROLE_COPIES, 8, "copies of the cluster's role at its nodes")                         \
     X(SEAMLESS_SWITCHES, 8, "planned switches that continue the history")                  \
     X(FOLLOWER_REPORTS, 8, "reports of a standby's follower, and dates in manifests")      \
     X(SCOPED_KEYS, 8, "scopes of idempotency keys")                                        \
-    X(LARGE_MEMBERS, 8, "larger writes in groups, and their guards on other keys")         \
+    X(LARGE_MEMBERS, 8, "larger writes in batches, and their guards on other keys")        \
     X(WORKER_REPORTS, 8, "range sizes that follow the number of workers")                  \
     X(PLAINTEXT_REPORTS, 8, "reports of servers that accept plaintext")                    \
     X(ACCOUNTS, 8, "ledgers with accounts and transfers")                                  \
@@ -91,15 +91,15 @@
     X(REDACTIONS, 9, "removals of users' data from ledgers")                               \
     X(SAFEGUARDS, 9, "safeguards")                                                         \
     X(TIMED_PAUSES, 9, "pauses of schedulers with a duration")                             \
-    X(LONG_WAITS, 9, "writes that sleep until their turn")                                 \
+    X(LONG_WAITS, 9, "writes that are parked in a wait queue")                             \
     X(DRILLS, 9, "promotions for drills, and lasting reopenings")                          \
     X(FOLLOWER_VERSIONS, 9, "reports of a standby's version")                              \
     X(UPTIME_HOLDS, 9, "history holds that do not count outages")                          \
     X(SLICED_ERASURES, 9, "erasures in slices, and of stored results")                     \
     X(ROUTER_REPORTS, 9, "reports of routers' starts, stops and certificates")             \
-    X(RESTORED_PLACEMENT, 9, "what nodes tell a restored placement")                       \
-    X(SPLIT_COSTS, 9, "reports of the writes that a split would part")                     \
-    X(GATHERED_WRITES, 9, "writes that routers pass on to form groups")                    \
+    X(RESTORED_PLACEMENT, 9, "reports of nodes to a restored placement")                   \
+    X(SPLIT_COSTS, 9, "reports of the writes that a split would divide")                   \
+    X(GATHERED_WRITES, 9, "writes that routers forward to form batches")                   \
     X(DRAFT_IMPORTS, 9, "loads and discards of imports")                                   \
     X(CARD_PAYMENTS, 9, "adjustments, postings in parts, forcing and chosen amounts")      \
     X(SERVICE_REPORTS, 10, "reports of how well a node serves, and of its processors")     \
@@ -108,11 +108,11 @@
     X(NODE_WEIGHTS, 10, "weights of nodes")                                                \
     X(CONDITIONAL_CHANGES, 10, "admin changes that hold only if nothing has changed")      \
     X(ISOLATION, 10, "isolated prefixes")                                                  \
-    X(GROUPED_ATTEMPTS, 10, "transactions in groups")                                      \
+    X(GROUPED_ATTEMPTS, 10, "transactions in batches")                                     \
     X(LOCKED_SCANS, 10, "locked scans")                                                    \
     X(BLIND_DELETES, 10, "deletions that read no row")                                     \
     X(FREE_GUARDS, 10, "guards on versions that cost no work")                             \
-    X(SPAN_QUESTIONS, 10, "questions about spans and the current version")                 \
+    X(SPAN_QUESTIONS, 10, "requests about spans and the current version")                  \
     X(EXPIRING_KEYS, 10, "puts and inserts with a ttl")                                    \
     X(COPIED_BACKUPS, 10, "copies of the holds of single backups at nodes")                \
     X(PREFIX_RECORDS, 10, "records of unfinished restores of a prefix")                    \

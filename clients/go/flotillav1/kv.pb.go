@@ -2276,7 +2276,7 @@ type Add struct {
 	// With this, the key's number, the sum and the bounds may have 128 bits too.
 	WideDelta string `protobuf:"bytes,5,opt,name=wide_delta,json=wideDelta,proto3" json:"wide_delta,omitempty"`
 	// Leaves an entry in the key's journal: the version, the delta, the sum after it, and the note.
-	// Entries are rows directly behind the key (docs/ledgers.md), which may have 4,074 bytes.
+	// Entries are rows directly behind the key (docs/journals.md), which may have 4,074 bytes.
 	Journal bool `protobuf:"varint,6,opt,name=journal,proto3" json:"journal,omitempty"`
 	// Of that entry; up to 1,024 bytes.
 	Note []byte `protobuf:"bytes,7,opt,name=note,proto3" json:"note,omitempty"`
