@@ -45,12 +45,12 @@ NOT_RUN = {
     "commands/setup_steps_test.py":
         "its stand-in for systemd expands no variable, and placement's unit has one",
 }
-# Private modules that the release's tests import, and this tree lacks. With these stand-ins only
-# the cases that use them fail, and not their whole file.
+# Private modules of the clients that the release's tests import, and this tree lacks. With these
+# stand-ins only the cases that use them fail, and not their whole file.
 REMOVED = {
-    "clients/python/flotilla/_shared_router.py":
+    "python/flotilla/_shared_router.py":
         "LONE_WRITES = PATIENCE_S = PERIOD_S = WRITES_MAX = SharedRouter = None\n",
-    "clients/node/dist/router.js": "export const SharedRouter = undefined;\n",
+    "node/dist/router.js": "export const SharedRouter = undefined;\n",
 }
 # Only for a case that asserts a wrong result, since corrected, that an addition fails, or that
 # reaches into a client's private parts. Any other failure is a break of compatibility: mend this
@@ -117,7 +117,7 @@ def make_tree() -> None:
         shutil.copytree(ROOT / client, TREE / client, ignore=shutil.ignore_patterns("node_modules"))
         link_entries(ROOT / client, TREE / client)
     for module, text in REMOVED.items():
-        (TREE / module).write_text(text)
+        (TREE / "clients" / module).write_text(text)
     shutil.copytree(ROOT / ".dev", TREE / ".dev")  # go.sh takes the client from beside itself
     archive = subprocess.check_output(["git", "archive", RELEASE, *RELEASED], cwd=ROOT)
     subprocess.run(["tar", "-x", "-C", TREE], input=archive, check=True)
