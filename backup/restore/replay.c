@@ -1,3 +1,6 @@
+/* 1. One replay is under way at a time, and is polled until it ends.
+ * 2. It has at most one watch, and reads pieces only once that watch has ended.
+ * 3. An ended replay leaves no piece open, since the next one may have another span. */
 #include "backup/restore/replay.h"
 
 #include "backup/archive/later.h"
@@ -5,6 +8,7 @@
 #include "backup/archive/runs.h"
 #include "backup/archive/upkeep.h"
 #include "backup/restore/call.h"
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "router/watch.h"
@@ -85,6 +89,7 @@ static void begin_watch(struct backup_replay *replay, uint64_t after) {
                                                       .wake_at = on_wake_at};
     const struct ledger_replay *asked = replay->asked;
     const struct router_interval span = {asked->span.start, asked->span.end};
+    ASSERT(!replay->watch); /* invariant 2 */
     replay->after = after;
     replay->compacted = 0;
     replay->is_watched = after >= asked->until;
@@ -215,6 +220,7 @@ static bool read_piece(struct backup_replay *replay, struct reading *reading, ui
 static bool read_pieces(struct backup_replay *replay) {
     uint32_t rows_left = TICK_ROWS;
     bool is_done = true;
+    ASSERT(replay->is_watched && !replay->watch); /* invariant 2 */
     for (size_t i = 0; i < READERS_MAX; i++) {
         struct reading *reading = &replay->readings[i];
         while (reading->reader || open_next(replay, reading))
@@ -229,7 +235,10 @@ static bool read_pieces(struct backup_replay *replay) {
 /* The cluster comes first, since it forgets. A failure ends the restore. */
 static enum ledger_read poll_replay(void *ctx, struct ledger_replay *asked, struct buf *error) {
     struct backup_replay *replay = ctx;
+    ASSERT(!replay->asked || replay->asked == asked); /* invariant 1 */
     if (!replay->asked) {
+        for (size_t i = 0; i < READERS_MAX; i++)
+            ASSERT(!replay->readings[i].reader); /* invariant 3 */
         replay->asked = asked;
         replay->next_piece = 0;
         begin_watch(replay,
