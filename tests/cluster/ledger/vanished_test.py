@@ -90,6 +90,31 @@ class Vanished(Books):
         self.assertNotIn("not known", self.restore("--at", moment, prefix="@ledger:pair"))
         self.expect_paid_once()
 
+    def delete_two_ledgers(self, stem: str) -> None:
+        """Only the second has a transfer after the first backup. The first is replayed too."""
+        fill(self.db.ledger(f"{stem}-a"))
+        self.begin(f"{stem}-b")
+        self.delete()
+        self.db.delete_span(prefix_of(f"{stem}-a"))
+
+    def expect_both_restored(self, stem: str, refusal: str) -> None:
+        self.assertIn(f"ledger {stem}-b: That moment is too early", refusal)
+        self.restore("--at", self.advised(refusal), prefix=f"@ledger:{stem}")
+        self.expect_paid_once()
+        prove(self.servers, f"{stem}-a")
+
+    def test_a_second_deleted_ledger_is_replayed_from_the_cluster(self) -> None:
+        self.delete_two_ledgers("watched")
+        refusal = self.restore(prefix="@ledger:watched", code=1)
+        self.back_up()
+        self.expect_both_restored("watched", refusal)
+
+    def test_a_second_deleted_ledger_is_replayed_from_the_backup(self) -> None:
+        self.delete_two_ledgers("stored")
+        self.back_up()
+        refusal = self.restore("--at", self.early, prefix="@ledger:stored", code=1)
+        self.expect_both_restored("stored", refusal)
+
     def test_a_backup_that_has_not_reached_the_transfer(self) -> None:
         self.begin("behind")
         self.delete()
