@@ -121,6 +121,17 @@ def environment():
     return {**clean, "FLOTILLA_INSECURE": "true"}
 
 
+def _export_client_certs():
+    """A test that has not chosen TLS gives its Python clients no certificates. They read them from
+    our own environment instead."""
+    if not SECURE:
+        return
+    if _client_certs:
+        os.environ["FLOTILLA_CERTS_DIR"] = _client_certs[-1]
+    else:
+        os.environ.pop("FLOTILLA_CERTS_DIR", None)
+
+
 def grpc_channel(address, options=(), certs=None):
     """A stock client's channel: with the certificate directory `certs`, or as environment() says."""
     import grpc
@@ -257,6 +268,7 @@ class Cluster:
         if secure:
             self.cert("create-ca")
             _client_certs.append(self.issue("root", "user:root"))
+            _export_client_certs()
         self.issuers = issuers
         self.ranges = ranges
         if split_keys is None:
@@ -316,6 +328,7 @@ class Cluster:
         """Of several secure clusters that are open, clients now get this one's user root."""
         _client_certs.remove(self.certs("root"))
         _client_certs.append(self.certs("root"))
+        _export_client_certs()
 
     def tls_options(self, name, principal):
         return ["--certs-dir", self.issue(name, principal)] if self.secure else []
@@ -371,6 +384,7 @@ class Cluster:
                 process.kill()
         if self.certs("root") in _client_certs:
             _client_certs.remove(self.certs("root"))
+            _export_client_certs()
         if not self.kept:
             shutil.rmtree(self.directory, ignore_errors=True)
 

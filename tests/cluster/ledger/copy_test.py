@@ -28,8 +28,9 @@ class Copies(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.source, cls.target = (cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1))
-                                  for _ in range(2))
+        cls.source, cls.target = (
+            cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1, secure=False))
+            for _ in range(2))
         cls.db, cls.copy = (cls.enterClassContext(flotilla.Client(each.router_address, timeout=60))
                             for each in (cls.source, cls.target))
 

@@ -32,7 +32,7 @@ class Safeguards(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.etcd = f"127.0.0.1:{cluster.free_port()}"
         cls.servers = cls.enterClassContext(cluster.Cluster(
-            nodes=1, split_keys="@,a", placement_options=["--safeguards"],
+            nodes=1, split_keys="@,a", placement_options=["--safeguards"], secure=False,
             router_options=["--etcd-listen", cls.etcd, "--etcd-delete-in-portions"]))
         cls.db = cls.enterClassContext(flotilla.Client(cls.servers.router_address, timeout=60))
         shop = cls.db.ledger("shop")
@@ -187,7 +187,7 @@ class Safeguards(unittest.TestCase):
         backup = Backup(self.servers.path("backup"))
         agent = backup.agent(self.servers, "--continuous", "--interval", 500).launch()
         self.addCleanup(agent.kill)
-        other = self.enterContext(cluster.Cluster(nodes=1, ranges=1,
+        other = self.enterContext(cluster.Cluster(nodes=1, ranges=1, secure=False,
                                                   placement_options=["--safeguards"]))
         backup.wait_restorable(agent)
         standby = Standby(other, backup)
