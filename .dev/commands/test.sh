@@ -154,7 +154,7 @@ Without --ci, it leaves out the cluster tests that are marked `# Only in CI`, an
                      and ./dev lint --changed; a skip fails, unless .dev/test/allowed_skips.txt has it
     --production     only the tests of storage and of real clusters, on the build that is shipped
                      (./dev libraries); --ci then adds only the long tests and those with TLS
-    --secure         clusters use TLS, unless their test is about plaintext
+    --secure         clusters use TLS, unless their test chooses plaintext
     --filter TEXT    only tests whose name (suite/test, or file) contains TEXT, long ones too;
                      with --ci, @tls, @asan and @tsan select those runs
 

@@ -122,8 +122,8 @@ def environment():
 
 
 def _export_client_certs():
-    """A test that has not chosen TLS gives its Python clients no certificates. They read them from
-    our own environment instead."""
+    """Under ./dev test --secure, a test written for plaintext meets a secure cluster. Its Python
+    clients run in this process, so they find root's certificates in this process's environment."""
     if not SECURE:
         return
     if _client_certs:
