@@ -1,8 +1,12 @@
 #include "range/drain.h"
 
-/* For a successor to be heard: its election may need the vote of the node that leaves. Not for
- * longer: there may be no quorum. */
-#define SETTLE_US 500000u
+#include "base/numbers.h"
+
+/* How long the node waits for a successor, whose election may need its vote. If the successor
+ * withdraws, the next election begins within two election timeouts. The wait has a bound because
+ * there may be no quorum. */
+#define SETTLE_ELECTIONS 3U
+#define SETTLE_US_MIN 500000U
 
 struct led_count {
     uint32_t movable; /* led ranges that have another replica to lead them */
@@ -25,13 +29,19 @@ void range_drain_begin(struct range_drain *drain, struct range_store *store, uin
     range_store_drain(store);
 }
 
+/* Only the shortest wait may outlast the drain's deadline. */
+static uint64_t end_of_settling_us(const struct range_drain *drain, uint64_t now_us) {
+    uint64_t elected_us = now_us + SETTLE_ELECTIONS * range_store_election_us(drain->store);
+    return max_u64(now_us + SETTLE_US_MIN, min_u64(elected_us, drain->until_us));
+}
+
 static bool hands_over(struct range_drain *drain, const struct led_count *count, uint64_t now_us) {
     if (count->movable > 0) {
         drain->settle_until_us = 0;
         return now_us < drain->until_us;
     }
     if (count->offered == 0) return false;
-    if (drain->settle_until_us == 0) drain->settle_until_us = now_us + SETTLE_US;
+    if (drain->settle_until_us == 0) drain->settle_until_us = end_of_settling_us(drain, now_us);
     return now_us < drain->settle_until_us;
 }
 

@@ -153,7 +153,8 @@ void range_store_free(struct range_store *store);
 
 uint32_t range_store_worker_count(const struct range_store *store);
 uint64_t range_store_split_operations_per_s(const struct range_store *store); /* of its config */
-uint32_t range_store_idle_workers(const struct range_store *store);           /* of late */
+uint64_t range_store_election_us(const struct range_store *store);  /* the shortest timeout */
+uint32_t range_store_idle_workers(const struct range_store *store); /* of late */
 struct range_worker *range_store_worker(struct range_store *store, uint32_t worker);
 
 /* ---- driving a worker: one thread at a time ---- */
