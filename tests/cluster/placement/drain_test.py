@@ -8,16 +8,17 @@ import sys
 import unittest
 
 import cluster
-from cluster import Cluster
+from cluster import Cluster, wait_until
+
+RANGES = 8
 
 
 class Drain(unittest.TestCase):
     def setUp(self):
-        for node in c.nodes:
-            if not node.running():
-                node.child = None
-                node.start()
-        c.wait_led()
+        """Each case has a new cluster, so that the logs hold only its own handovers."""
+        self.c = self.enterContext(Cluster(nodes=3, ranges=RANGES, clock=cluster.PATIENT_CLOCK,
+                                           node_options=["--drain-ms", cluster.FAR_DEADLINE_MS]))
+        self.c.wait_led()
 
     def stop_together(self, nodes):
         """They end by themselves: the wait is far shorter than their time to drain."""
@@ -26,31 +27,29 @@ class Drain(unittest.TestCase):
         for node in nodes:
             self.assertEqual(node.wait(60), 0, node.tail())
 
+    def last_leaders(self):
+        """For each range, the id of the node that won its latest term."""
+        logs = "".join(node.log() for node in self.c.nodes)
+        wins = re.findall(r"range_leader node=(\d+) range=(\d+) .*term=(\d+)", logs)
+        wins.sort(key=lambda win: int(win[2]))
+        return list({range_id: int(node_id) for node_id, range_id, _ in wins}.values())
+
     def test_all_at_once_end_early(self):
-        self.stop_together(c.nodes)
-        for node in c.nodes:
+        self.stop_together(self.c.nodes)
+        for node in self.c.nodes:
             self.assertNotIn("drain_incomplete", node.log(), node.name)
 
     def test_two_at_once_hand_over_to_the_third(self):
         """The two know nothing of each other's leaving; the third ends up with all they led."""
-        by_id = {c.node_id(i): c.nodes[i] for i in range(3)}
-        offset = {i: len(node.log()) for i, node in by_id.items()}
-        c.wait_led()
-        self.stop_together([by_id[1], by_id[2]])
-        for i in (1, 2):
-            end = by_id[i].log()[offset[i]:]
-            self.assertRegex(end, r"drained node=\d leaders_kept=0")
-        gained = set(re.findall(r"range_leader node=3 range=(\d+) ", by_id[3].log()))
-        self.assertEqual(len(gained), RANGES)
-
-
-RANGES = 8
+        leaving = [self.c.nodes[self.c.index_of(node_id)] for node_id in (1, 2)]
+        self.stop_together(leaving)
+        for node in leaving:
+            self.assertRegex(node.log(), r"drained node=\d leaders_kept=0")
+        wait_until("node 3 has won every range", lambda: self.last_leaders() == [3] * RANGES)
 
 
 def main():
-    global c
-    with Cluster(nodes=3, ranges=RANGES, node_options=["--drain-ms", cluster.FAR_DEADLINE_MS]) as c:
-        assert unittest.main(verbosity=2, exit=False).result.wasSuccessful()
+    assert unittest.main(verbosity=2, exit=False).result.wasSuccessful()
 
 
 if __name__ == "__main__":
