@@ -13,13 +13,21 @@ from cluster import Cluster, wait_until
 RANGES = 8
 
 
-class Drain(unittest.TestCase):
-    def setUp(self):
-        """Each case has a new cluster, so that the logs hold only its own handovers."""
-        self.c = self.enterContext(Cluster(nodes=3, ranges=RANGES, clock=cluster.PATIENT_CLOCK,
-                                           node_options=["--drain-ms", cluster.FAR_DEADLINE_MS]))
-        self.c.wait_led()
+def new_cluster():
+    """One for each case, so that the logs hold only its own handovers."""
+    return Cluster(nodes=3, ranges=RANGES, clock=cluster.PATIENT_CLOCK,
+                   node_options=["--drain-ms", cluster.FAR_DEADLINE_MS])
 
+
+def last_leaders(c):
+    """For each range, the id of the node that won its latest term."""
+    logs = "".join(node.log() for node in c.nodes)
+    wins = re.findall(r"range_leader node=(\d+) range=(\d+) .*term=(\d+)", logs)
+    wins.sort(key=lambda win: int(win[2]))
+    return list({range_id: int(node_id) for node_id, range_id, _ in wins}.values())
+
+
+class Drain(unittest.TestCase):
     def stop_together(self, nodes):
         """They end by themselves: the wait is far shorter than their time to drain."""
         for node in nodes:
@@ -27,25 +35,20 @@ class Drain(unittest.TestCase):
         for node in nodes:
             self.assertEqual(node.wait(60), 0, node.tail())
 
-    def last_leaders(self):
-        """For each range, the id of the node that won its latest term."""
-        logs = "".join(node.log() for node in self.c.nodes)
-        wins = re.findall(r"range_leader node=(\d+) range=(\d+) .*term=(\d+)", logs)
-        wins.sort(key=lambda win: int(win[2]))
-        return list({range_id: int(node_id) for node_id, range_id, _ in wins}.values())
-
     def test_all_at_once_end_early(self):
-        self.stop_together(self.c.nodes)
-        for node in self.c.nodes:
-            self.assertNotIn("drain_incomplete", node.log(), node.name)
+        with new_cluster() as c:
+            self.stop_together(c.nodes)
+            for node in c.nodes:
+                self.assertNotIn("drain_incomplete", node.log(), node.name)
 
     def test_two_at_once_hand_over_to_the_third(self):
         """The two know nothing of each other's leaving; the third ends up with all they led."""
-        leaving = [self.c.nodes[self.c.index_of(node_id)] for node_id in (1, 2)]
-        self.stop_together(leaving)
-        for node in leaving:
-            self.assertRegex(node.log(), r"drained node=\d leaders_kept=0")
-        wait_until("node 3 has won every range", lambda: self.last_leaders() == [3] * RANGES)
+        with new_cluster() as c:
+            leaving = [c.nodes[c.index_of(node_id)] for node_id in (1, 2)]
+            self.stop_together(leaving)
+            for node in leaving:
+                self.assertRegex(node.log(), r"drained node=\d leaders_kept=0")
+            wait_until("node 3 has won every range", lambda: last_leaders(c) == [3] * RANGES)
 
 
 def main():
