@@ -12,7 +12,7 @@
 #define CLUSTER_VERSION_UNKNOWN 0U /* a process has not heard from placement since its start */
 #define CLUSTER_VERSION_FIRST 1U
 #define CLUSTER_VERSION_AUTOMATIC 4U /* the last that needs no `admin upgrade finalize` */
-#define CLUSTER_VERSION_NEWEST 10U
+#define CLUSTER_VERSION_NEWEST 11U
 
 /* Enumerator, first cluster version, and what a refusal calls it. */
 #define FEATURES(X)                                                                        \
@@ -116,7 +116,8 @@
     X(EXPIRING_KEYS, 10, "puts and inserts with a ttl")                                    \
     X(COPIED_BACKUPS, 10, "copies of the holds of single backups at nodes")                \
     X(PREFIX_RECORDS, 10, "records of unfinished restores of a prefix")                    \
-    X(SCOPED_TRANSACTIONS, 10, "scopes of transactions")
+    X(SCOPED_TRANSACTIONS, 10, "scopes of transactions")                                   \
+    X(COMPARED_OPERATIONS, 11, "records that hold a repeat to its first operations")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };
