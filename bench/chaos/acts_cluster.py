@@ -82,7 +82,7 @@ def change_setting(world: World) -> None:
 
 @contextlib.contextmanager
 def short_retention(world: World) -> Iterator[None]:
-    world.operator.must("admin", "settings", "set", "retention", "")
+    world.operator.must("admin", "settings", "set", "retention", "", "--yes")
     yield
     world.operator.must("admin", "settings", "set", "retention", "1h")
 

@@ -19,7 +19,7 @@ def mislabel_node(world: World) -> None:
     key = world.random.choice(["az", "zone"])
     world.operator.must("admin", "node", "label", node, f"{key}=a")
     expect_status(world, f"NOTE: the label {key}", "--check")
-    world.operator.must("admin", "node", "label", node, "")
+    world.operator.must("admin", "node", "label", node, "", "--yes")
 
 
 @act("admin schedulers pause", "admin schedulers resume")

@@ -183,6 +183,10 @@ static int prepare_limits(const void *ctx, struct admin_asker *asker,
     say_limits(was, &replacement->was);
     say_limits(will_be, &replacement->will_be);
     placement_weigh_limits(was, will_be, &replacement->weakening);
+    /* A command that sets one limit must not remove the other in passing. */
+    replacement->weakening.endangers_data = replacement->weakening.drops_a_part &&
+                                            !options->replacing.keep &&
+                                            options->has_requests_limit != options->has_bytes_limit;
     return CMD_OK;
 }
 

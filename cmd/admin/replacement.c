@@ -19,6 +19,13 @@ static bool has_person(void) {
            (foreground < 0 || foreground == getpgrp());
 }
 
+static bool is_consented(const char *command) {
+    if (has_person()) return confirm(command, false, "This weakens a protection");
+    common_complain_text(command,
+                         "this weakens a protection; nothing was changed: add --yes to proceed");
+    return false;
+}
+
 static void show(const char *command, const struct admin_replacer *replacer,
                  struct admin_replacement *replacement, const char *tense) {
     struct placement_weakening *weakening = &replacement->weakening;
@@ -62,12 +69,12 @@ static int attempt(struct admin_asker *asker, const struct admin_replacer *repla
         common_complain(asker->command, &asker->text);
         return exit_code;
     }
-    const bool asks = !replacer->options.yes && has_person();
+    const bool asks = !replacer->options.yes;
     const bool is_approved = *approved != 0 && *approved == replacement->fingerprint;
     if (asks && !is_approved && replacement->weakening.endangers_data) {
         show(asker->command, replacer, replacement, "will be:");
         *approved = replacement->fingerprint;
-        return confirm(asker->command, false, "This weakens a protection") ? AGAIN : CMD_FAILED;
+        return is_consented(asker->command) ? AGAIN : CMD_FAILED;
     }
     const bool depends = asks || replacer->options.keep || replacement->is_derived;
     if ((!depends || make_conditional(asker, replacement)) &&

@@ -1,8 +1,7 @@
 /* A command that replaces a whole: a rule, a node's labels, a setting, a user's limits.
  *
- * It shows what was and what will be. If the change endangers data, it asks a person at a terminal
- * first; otherwise it warns of what is weakened (placement/report/weakening.h). All of this goes to
- * standard error, so that a script gets the same output and exit code as without it. */
+ * It shows what was and what will be, on standard error. A change that endangers data
+ * (placement/report/weakening.h) needs --yes, or the consent of a person at a terminal. */
 #ifndef FLOTILLA_CMD_ADMIN_REPLACEMENT_H
 #define FLOTILLA_CMD_ADMIN_REPLACEMENT_H
 
@@ -19,7 +18,7 @@ struct admin_replacing_options {
     OPTION_OF(type, "keep", CONFIG_BOOL, replacing.keep, "false", "", 0, 0, help, .flag_only = true)
 #define ADMIN_YES(type)                                                   \
     OPTION_OF(type, "yes", CONFIG_BOOL, replacing.yes, "false", "", 0, 0, \
-              "at a terminal, do not ask before weakening a protection", .flag_only = true)
+              "proceed even if this weakens a protection", .flag_only = true)
 
 /* One attempt. It begins as zeros. */
 struct admin_replacement {

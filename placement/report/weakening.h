@@ -1,5 +1,5 @@
-/* What a change of a rule, of labels, of a setting or of limits gives up. The admin commands warn
- * of it, or ask first. They fill the layout from placement's answers, which may be of any release.
+/* What a change of a rule, of labels, of a setting or of limits gives up. The admin commands
+ * show it. They fill the layout from placement's answers, which may be of any release.
  * Nothing here reads the state, a clock or a socket. */
 #ifndef FLOTILLA_PLACEMENT_REPORT_WEAKENING_H
 #define FLOTILLA_PLACEMENT_REPORT_WEAKENING_H
@@ -20,7 +20,7 @@ struct placement_layout {
 /* Begins as zeros. The caller frees `sentences`. */
 struct placement_weakening {
     struct buf sentences; /* one a line, without a full stop; empty: nothing is weakened */
-    bool endangers_data;  /* fewer replicas or less history, or data may leave a location */
+    bool endangers_data;  /* so the change needs consent */
     bool drops_a_part;    /* the new whole lacks a part that the old one had */
 };
 

@@ -211,7 +211,7 @@ static int replace_rule(struct admin_session *session) {
     if (parse_replicas(options->replicas) == 1 && !options->force) {
         common_complain_text(
             asker->command,
-            "a range with one replica is lost with its node; --force sets the rule anyway");
+            "a range with one replica is lost with its node; --force --yes sets the rule anyway");
         return CMD_FAILED;
     }
     const struct admin_replacer replacer = {prepare, options, options->replacing,
@@ -253,8 +253,8 @@ static const struct admin_subcommand setting = {
     {SESSION_TABLE("admin rules set", set_options,
                    "Sets the number and location of replicas for a span of keys. Without --keep "
                    "it replaces any rule that begins at the same key. If that leaves fewer "
-                   "replicas, or lets data leave a location, it asks at a terminal and warns in "
-                   "a script.",
+                   "replicas, or lets data leave a location, it needs --yes, or asks at a "
+                   "terminal.",
                    "  flotilla admin rules set --prefix issuer/ --replicas 5\n"
                    "  flotilla admin rules set --tuple --prefix '(\"tenant\", 17)' --replicas 5\n"
                    "  flotilla admin rules set --start eu/ --end eu0 --replicas-in region=eu\n"

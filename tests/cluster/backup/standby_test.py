@@ -257,7 +257,7 @@ class Users(Sites):
         def names():
             return [user["name"] for user in self.admin(self.second, "user", "list")["users"]]
         self.admin(self.primary, "user", "add", "ada")
-        self.admin(self.primary, "settings", "set", "request-window", "12h")
+        self.admin(self.primary, "settings", "set", "request-window", "12h", "--yes")
         wait_until("ada comes", lambda: "ada" in names(), PATIENCE_S)
         self.admin(self.primary, "user", "remove", "ada")
         wait_until("ada goes", lambda: "ada" not in names(), PATIENCE_S)

@@ -38,7 +38,7 @@ class History(unittest.TestCase):
         code, out, err = flotilla("scan", "--at", second)
         self.assertEqual((code, out), (0, "a\ttwo\nz\tone\n"), err)
         self.assertEqual(flotilla("scan", "--at", "now")[1], "a\ttwo\nz\tone\n")
-        c.admin("settings", "set", "retention", "")
+        c.admin("settings", "set", "retention", "", "--yes")
         cluster.wait_until("the history is gone",
                            lambda: flotilla("get", "a", "--at", first)[0] != 0, 60, 0.2)
         code, _, err = flotilla("get", "a", "--at", first)

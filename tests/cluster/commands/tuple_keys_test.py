@@ -141,7 +141,7 @@ class TupleKeys(unittest.TestCase):
             self.assertEqual("opening" in entries, is_archived, entries)
 
     def test_a_rule_covers_a_tenant(self) -> None:
-        words = ["admin", "rules", "set", "--tuple", "--prefix", '("t", "eu")', "--force"]
+        words = ["admin", "rules", "set", "--tuple", "--prefix", '("t", "eu")', "--force", "--yes"]
         self.assertIn('[("t", "eu"), ("t", "eu") + b"\\xff")', self.out(*words, "--replicas", 1))
         self.assertEqual([(rule["start"], rule["end"])
                           for rule in self.c.admin("rules", "get")["rules"]],

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""No admin command weakens a protection in passing: it shows the change, asks or warns, and
+"""No admin command weakens a protection in passing: it shows the change, needs consent, and
 changes a single part with --keep."""
 
 import concurrent.futures
@@ -19,8 +19,8 @@ class Weakening(unittest.TestCase):
     def setUp(self):
         for rule in self.rules():
             start = rule["start"].encode().decode("unicode_escape").encode("latin-1").decode()
-            self.admin("rules", "set", "--start", start, "--replicas", 0)
-        self.admin("node", "label", 1, "region=eu,zone=a")
+            self.admin("rules", "set", "--start", start, "--replicas", 0, "--yes")
+        self.admin("node", "label", 1, "region=eu,zone=a", "--yes")
         self.admin("settings", "set", "levels", "")
 
     def admin(self, *words, code=0):
@@ -31,6 +31,15 @@ class Weakening(unittest.TestCase):
 
     def at_terminal(self, *words):
         return Terminal([BIN, "admin", *words, *self.placement], environment())
+
+    def needs_yes(self, harm, *words):
+        def everything():
+            return [self.rules(), self.labels(), self.c.admin("settings", "get"),
+                    self.c.admin("user", "list")]
+        before = everything()
+        self.assertRegex(self.admin(*words, code=1), f"(?s)will be: .*{harm}.*add --yes")
+        self.assertEqual(everything(), before)
+        self.assertIn(harm, self.admin(*words, "--yes"))
 
     def rules(self):
         return self.c.admin("rules", "get")["rules"]
@@ -48,10 +57,11 @@ class Weakening(unittest.TestCase):
                       ["--prefix", "c/", "--end", "d"]):
             self.admin("rules", "set", *wrong, code=2)
 
-    def test_a_script_is_warned_and_keeps_its_meaning_and_its_json(self):
+    def test_a_script_needs_yes_only_to_weaken(self):
         self.admin("rules", "set", "--prefix", "a/", "--replicas", 5, "--replicas-in", "region=eu")
+        self.admin("rules", "set", "--prefix", "a/", "--replicas", 5, "--json", code=1)
         code, out, err = run(["admin", "rules", "set", "--prefix", "a/", "--replicas", 3, "--json",
-                              *self.placement])
+                              "--yes", *self.placement])
         rule, = json.loads(out)["rules"]
         self.assertEqual((code, rule["replicas"], rule["replicas_in"]), (0, 3, ""))
         for words in ('was: ["a/", "a0"): 5 replicas, all in region=eu\n'
@@ -60,10 +70,14 @@ class Weakening(unittest.TestCase):
             self.assertIn(words, err)
         self.assertEqual(self.admin("rules", "set", "--prefix", "a/", "--replicas", 5, "--json"),
                          "")
-        self.assertIn("from 5 replicas to 1",
-                      self.admin("rules", "set", "--prefix", "a/", "--replicas", 0))
-        self.assertIn("the node's zone", self.admin("node", "label", 1, "region=eu"))
-        self.assertIn("share a region", self.admin("settings", "set", "levels", "zone,host"))
+        self.needs_yes("from 5 replicas to 1", "rules", "set", "--prefix", "a/", "--replicas", 0)
+        self.needs_yes("the node's zone", "node", "label", 1, "region=eu")
+        self.needs_yes("share a region", "settings", "set", "levels", "zone,host")
+        self.admin("settings", "set", "retention", "7d")
+        self.needs_yes("deleted for good", "settings", "set", "retention", "")
+        self.needs_yes("applied twice", "settings", "set", "request-window", "20m")
+        for window in "20m", "1h", "":
+            self.admin("settings", "set", "request-window", window)
 
     def test_a_person_is_asked(self):
         self.admin("rules", "set", "--prefix", "a/", "--replicas", 5, "--replicas-in", "region=eu")
@@ -102,17 +116,17 @@ class Weakening(unittest.TestCase):
 
     def test_keep_changes_one_part(self):
         self.admin("rules", "set", "--prefix", "é\\", "--replicas", 5, "--replicas-in", "region=eu",
-                   "--spread-over", "zone")
+                   "--spread-over", "zone", "--yes")
         before, = self.rules()
         self.assertNotIn("WARNING", self.admin("rules", "set", "--start", "é\\", "--keep",
                                                "--leader-in", "zone=a"))
         self.admin("rules", "set", "--start", "é\\", "--keep", "--spread-over", "")
         self.assertEqual(self.rules(), [{**before, "leader_in": "zone=a", "spread_over": ""}])
 
-        self.admin("node", "label", 1, "--keep", "rack=7,zone-")
+        self.admin("node", "label", 1, "--keep", "rack=7,zone-", "--yes")
         self.assertEqual(self.labels(), "region=eu,rack=7")
         self.assertIn("now: region,zone,host\n",
-                      self.admin("settings", "set", "levels", "--keep", "rack-"))
+                      self.admin("settings", "set", "levels", "--keep", "rack-", "--yes"))
         self.admin("settings", "set", "moves", "--keep", 3, code=2)
 
         self.admin("schedulers", "resume", "all")
@@ -127,8 +141,10 @@ class Weakening(unittest.TestCase):
         self.admin("user", "limit", "ada", "--requests-per-s", 10, "--bytes-per-s", 20)
         user, = self.c.admin("user", "limit", "ada", "--keep", "--requests-per-s", 11)["users"]
         self.assertEqual((user["requests_per_s"], user["bytes_per_s"]), (11, 20))
-        self.assertIn("loses the limit of 20 bytes/s",
-                      self.admin("user", "limit", "ada", "--requests-per-s", 12))
+        self.needs_yes("loses the limit of 20 bytes/s",
+                       "user", "limit", "ada", "--requests-per-s", 12)
+        self.admin("user", "limit", "ada", "--requests-per-s", 0, "--bytes-per-s", 20)
+        self.admin("user", "limit", "ada")
 
     def test_changes_of_different_parts_at_once_do_not_undo_each_other(self):
         with concurrent.futures.ThreadPoolExecutor(12) as pool:

@@ -65,7 +65,7 @@ class FairShares(unittest.TestCase):
             c.admin("user", "grant", "ada", "root")
             ada = ["--certs-dir", c.issue("ada", "user:ada"),
                    "--router", f"127.0.0.1:{c.nodes[0].port}"]
-            c.admin("user", "limit", "ada", "--bytes-per-s", 100)
+            c.admin("user", "limit", "ada", "--bytes-per-s", 100, "--yes")
 
             def is_refused():
                 _, _, error = run(["put", "other", "v" * 5000, "--timeout-ms", 1000, *ada])
@@ -74,7 +74,7 @@ class FairShares(unittest.TestCase):
             self.assertEqual(run(["put", "k", "v" * 5000, "--router", ada[-1],
                                   "--certs-dir", c.certs("root")])[0], 0)
 
-            c.admin("user", "limit", "ada", "--requests-per-s", LIMIT)
+            c.admin("user", "limit", "ada", "--requests-per-s", LIMIT, "--yes")
             wait_until("the new limits replace it", lambda: run(["get", "k", *ada])[0] == 0, 60)
             for way in "--unary", "--no-unary":
                 began = time.monotonic()
@@ -88,7 +88,7 @@ class FairShares(unittest.TestCase):
             self.assertIn(f'"requests_per_s": {LIMIT}', json.dumps(c.admin("user", "list", "ada")))
 
             # Far over its limit, it keeps a lock for longer than the lock's time to live.
-            c.admin("user", "limit", "ada", "--bytes-per-s", 100)
+            c.admin("user", "limit", "ada", "--bytes-per-s", 100, "--yes")
             with subprocess.Popen([cluster.BIN, "txn", *ada], stdin=subprocess.PIPE, text=True,
                                   stdout=subprocess.PIPE, env=cluster.environment()) as holder:
                 print("lock k", file=holder.stdin, flush=True)

@@ -56,7 +56,7 @@ class RestoredPlacement(unittest.TestCase):
         wait_until("the node hears it", lambda: "retention_s=86400" in node.log(), PATIENCE_S)
         node.stop(PATIENCE_S)
         self.restore()
-        self.ask("admin", "settings", "set", "request-window", "2h")
+        self.ask("admin", "settings", "set", "request-window", "2h", "--yes")
         node.start(PATIENCE_S)
         wait_until("the node hears again", lambda: "window_s=7200" in node.log(), PATIENCE_S)
         self.assertNotRegex(node.log(), r"retention_s=600 .*window_s=7200")

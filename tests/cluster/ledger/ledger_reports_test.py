@@ -39,7 +39,7 @@ class Reports(unittest.IsolatedAsyncioTestCase):
 
     async def forget(self, moment: int) -> None:
         """Waits until the bank's range has no versions of that moment."""
-        self.servers.admin("settings", "set", "retention", "")
+        self.servers.admin("settings", "set", "retention", "", "--yes")
         with self.assertRaisesRegex(flotilla.Invalid, "within the retention"):
             async with asyncio.timeout(PATIENCE_S):
                 while [each async for each in self.shop.pending("bank", at=moment)]:

@@ -175,7 +175,7 @@ class Gap(Books):
     node_options = ("--retention-s", 1, "--testing-short-retention")
 
     def retain(self, time: str) -> None:
-        self.servers.admin("settings", "set", "retention", time)
+        self.servers.admin("settings", "set", "retention", time, "--yes")
 
     def is_retained(self, moment: int) -> bool:
         return bool(cluster.run(["get", "now", "--at", str(moment),

@@ -39,7 +39,7 @@ def isolate(c):
 
 
 def follow_the_rule(c):
-    c.admin("rules", "set", "--prefix", HOT[:-2], "--replicas", "1", "--force")
+    c.admin("rules", "set", "--prefix", HOT[:-2], "--replicas", "1", "--force", "--yes")
 
     def follows(status):
         outside = len(range_of(status, "issuer/MUNI-8")["nodes"])

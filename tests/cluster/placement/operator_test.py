@@ -80,7 +80,7 @@ def rules_are_checked():
     c.admin("rules", "set", "--start", "b", "--replicas", 5)
     assert "fewer live voters" in refused("rules", "check")
     assert ids("ranges", "--problems") == [2] and not c.status()["healthy"]
-    c.admin("rules", "set", "--start", "b", "--replicas", 0)
+    c.admin("rules", "set", "--start", "b", "--replicas", 0, "--yes")
 
 
 def a_member_is_added_and_removed_after_a_question():

@@ -58,7 +58,7 @@ class Retiring(unittest.TestCase):
 
         self.admin("rules", "set", "--start", "m", "--replicas-in", "zone=a")
         self.assertRegex(self.refusal("decommission", 3), "a rule asks for 3 replicas of range 2")
-        self.admin("rules", "set", "--start", "m", "--replicas", 0)
+        self.admin("rules", "set", "--start", "m", "--replicas", 0, "--yes")
 
         self.admin("node", "drain", 4)
         self.assertIn("undrain the others", self.refusal("decommission", 3))

@@ -21,7 +21,7 @@ class Settings(unittest.TestCase):
         c = self.enterContext(Cluster(nodes=1, ranges=1, secure=False, node_options=FLAGS))
         node, = c.nodes
         for name in NAMES:
-            c.admin("settings", "set", name, "1h")
+            c.admin("settings", "set", name, "1h", "--yes")
         wait_until("the node hears both", lambda: node.log().count("node_options_ignored") == 2)
         for name in NAMES:
             self.assertRegex(node.log(), f"--{name}-s.*`flotilla admin settings set {name} VALUE`")
@@ -42,7 +42,7 @@ class Settings(unittest.TestCase):
         self.assertEqual(node.log().count("node_options_ignored"), 4)  # once for each start
 
         for name in NAMES:
-            c.admin("settings", "set", name, "")
+            c.admin("settings", "set", name, "", "--yes")
         read = ["get", "a", "--at", version, "--router", c.router_address]
         wait_until("the history is gone", lambda: "too old" in run(read)[2], poll_s=0.2)
         wait_until("the request id is forgotten", lambda: put_once() != version, poll_s=0.2)
