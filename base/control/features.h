@@ -117,6 +117,7 @@
     X(COPIED_BACKUPS, 10, "copies of the holds of single backups at nodes")                \
     X(PREFIX_RECORDS, 10, "records of unfinished restores of a prefix")                    \
     X(SCOPED_TRANSACTIONS, 10, "scopes of transactions")                                   \
+    X(INTERVAL_CLAIMS, 11, "locked scans that wait for each other")                        \
     X(COMPARED_OPERATIONS, 11, "records that hold a repeat to its first operations")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,

@@ -37,14 +37,18 @@ struct range_claim {
     int32_t priority;  /* the higher one goes first */
     uint64_t age;      /* the smaller one is older; with the id it names an attempt */
     struct slice request_id;
-    struct slice client; /* for_write, in its router alone: as in range_request */
+    /* Not empty: each key stands for the interval from there to this end. Such a claim keeps out
+     * only those of its own kind (range/locks/interval_claims.c). Since cluster version 11. */
+    struct slice end;
+    struct slice client; /* for_write or with `end`, in its router alone: as in range_request */
     uint32_t sleepers;   /* for_write: how many wait, for operators; 0 before cluster version 9 */
 };
 
 static inline bool range_claim_is_sound(const struct range_claim *claim) {
     enum range_claim_action last = claim->sleepers > 0 ? RANGE_CLAIM_AWAIT : RANGE_CLAIM_RELEASE;
     return claim->action >= RANGE_CLAIM_ACQUIRE && claim->action <= last &&
-           claim->request_id.len > 0 && claim->request_id.len <= TXN_REQUEST_ID_BYTES_MAX;
+           claim->request_id.len > 0 && claim->request_id.len <= TXN_REQUEST_ID_BYTES_MAX &&
+           claim->end.len <= (claim->for_write ? 0 : TXN_KEY_BYTES_MAX);
 }
 
 #endif

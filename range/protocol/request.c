@@ -76,18 +76,25 @@ static void encode_read_mode(struct buf *frame, const struct range_request *requ
     if (limited) encode_varint(frame, request->max_age_ms);
 }
 
-enum claim_flag { CLAIM_HOLDS_OTHERS = 1, CLAIM_FOR_WRITE = 2, CLAIM_HAS_SLEEPERS = 4 };
+enum claim_flag {
+    CLAIM_HOLDS_OTHERS = 1,
+    CLAIM_FOR_WRITE = 2,
+    CLAIM_HAS_SLEEPERS = 4,
+    CLAIM_HAS_END = 8
+};
 
 static void encode_claim(struct buf *frame, const struct range_claim *claim) {
     encode_u8(frame, MODE_CLAIM);
     encode_u8(frame, (uint8_t)claim->action);
     encode_u8(frame, (uint8_t)((claim->holds_others ? CLAIM_HOLDS_OTHERS : 0) |
                                (claim->for_write ? CLAIM_FOR_WRITE : 0) |
-                               (claim->sleepers > 0 ? CLAIM_HAS_SLEEPERS : 0)));
+                               (claim->sleepers > 0 ? CLAIM_HAS_SLEEPERS : 0) |
+                               (claim->end.len > 0 ? CLAIM_HAS_END : 0)));
     encode_zigzag(frame, claim->priority);
     encode_varint(frame, claim->age);
     encode_bytes(frame, claim->request_id);
     if (claim->sleepers > 0) encode_varint(frame, claim->sleepers);
+    if (claim->end.len > 0) encode_bytes(frame, claim->end);
 }
 
 static void encode_span(struct buf *frame, const struct range_request *request) {
@@ -242,6 +249,8 @@ static const struct range_claim *decode_claim(struct decoder *in, struct arena *
     claim->request_id = decode_bytes(in);
     if (claim->for_write && (flags & CLAIM_HAS_SLEEPERS)) claim->sleepers = decode_u32_varint(in);
     if (claim->sleepers > 0) flags &= (uint8_t)~CLAIM_HAS_SLEEPERS;
+    if (flags & CLAIM_HAS_END) claim->end = decode_bytes(in);
+    if (claim->end.len > 0) flags &= (uint8_t)~CLAIM_HAS_END;
     if (!range_claim_is_sound(claim) || flags > (CLAIM_HOLDS_OTHERS | CLAIM_FOR_WRITE) ||
         claim->priority != priority)
         in->failed = true;

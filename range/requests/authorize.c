@@ -127,9 +127,20 @@ static bool permits_ledger_claim(struct range_permission_check *check,
     return true;
 }
 
+static bool permits_interval_claims(struct range_permission_check *check,
+                                    const struct range_request *request) {
+    for (uint32_t i = 0; i < request->key_count; i++)
+        if (!range_permits_interval_claim(check, request->keys[i], request->claim->end,
+                                          request->claim))
+            return false;
+    return true;
+}
+
 /* The router answers for what it does with reserved keys. */
 static bool permits_get(struct range_permission_check *check, const struct range_request *request) {
     if (request->record_id.len > 0) return permits_records(check, request);
+    if (request->claim && request->claim->end.len > 0)
+        return permits_interval_claims(check, request);
     if (request->claim && permits_ledger_claim(check, request)) return true;
     if (!request->reserved)
         return range_permits_get(check, request->keys, request->key_count, request->claim);

@@ -93,7 +93,7 @@ static struct slice client_of(const struct router_part *part) {
     if ((!is_shown && part->locks_met == 0) ||
         !feature_is_on(FEATURE_ACTIVITY, call->router->cluster_version))
         return SLICE_EMPTY;
-    if (claim && claim->for_write) return claim->client;
+    if (claim && (claim->for_write || claim->end.len > 0)) return claim->client;
     return range_client_name_encode(account_caller(call->admittance.account),
                                     &call->router->scratch);
 }

@@ -48,6 +48,7 @@ static void keep_claim(struct router_call *call, const struct range_claim *claim
     call->claim = arena_alloc(&call->arena, sizeof(*claim));
     *call->claim = *claim;
     call->claim->request_id = arena_copy(&call->arena, claim->request_id);
+    call->claim->end = arena_copy(&call->arena, claim->end);
     call->claim->client = arena_copy(&call->arena, claim->client);
     call->read_mode = RANGE_READ_LINEARIZABLE;
     call->per_range = true;
