@@ -43,7 +43,6 @@ cmd_sources = files(
   'admin/print.c',
   'admin/range_choice.c',
   'admin/replacement.c',
-  'admin/safeguards.c',
   'admin/torn_ledgers.c',
   'admin/way_out.c',
   'bench/bench.c',

@@ -74,25 +74,17 @@ static const struct txn_op *step_in_ledger(const struct lease_timer *timer) {
     return step;
 }
 
-static void probed(struct lease_call *call, const struct router_reply *reply) {
-    const struct txn_command command = call->sent;
-    call->sent = (struct txn_command){0};
-    lease_call_write(call, command, call->request.user, reserved);
-}
-
-/* Nodes see the steps only when the hold ends, so the safeguards are asked about them now. */
+/* Nodes see the steps only when the hold ends, so the safeguards judge them here. */
 static void send_reservation(struct lease_call *call, const struct lease_timer *timer) {
     const struct txn_op *step = step_in_ledger(timer);
     if (!step) {
         lease_call_write(call, reservation(call, timer), call->request.user, reserved);
         return;
     }
-    const uint64_t id = call->env.random(call->env.ctx);
-    struct txn_safeguards_probe probe;
-    txn_safeguards_probe_init(&probe, slice_make(&id, sizeof(id)), step->key);
-    call->sent = reservation(call, timer);
-    lease_call_send(call, (struct router_request){.op = ROUTER_WRITE, .command = &probe.command},
-                    probed);
+    struct buf refusal = {0};
+    txn_safeguards_explain(&refusal, step->key);
+    lease_call_fail(call, ROUTER_INVALID, slice_from_buf(&refusal));
+    buf_done(&refusal);
 }
 
 static void reserve(struct lease_call *call) {

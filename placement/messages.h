@@ -463,7 +463,6 @@ struct placement_status {
     uint64_t timestamp_lead_ms; /* by so much they are ahead of the leading member's wall clock */
     bool timestamps_throttled;  /* requests have lately waited for the clock (oracle/pace.h) */
     bool spread_leases;         /* the setting */
-    bool safeguards;            /* likewise */
     struct placement_last_range last_range;
     /* By so much the leading member's wall clock is ahead of the time that timestamps are made of.
      */

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "router/reply_text.h"
+#include "txn/safeguards.h"
 
 /* About as many rows as a node reads in one turn. */
 #define PORTIONS_PER_SCAN 4U
@@ -22,7 +23,7 @@ void router_span_delete_init(struct router_span_delete *deletion,
                                             .may_damage_ledgers = config->may_damage_ledgers};
     arena_init(&deletion->arena, 0);
     if (!config->may_damage_ledgers)
-        router_span_check_init(&deletion->check, config->start, config->end, config->nonce);
+        router_span_check_init(&deletion->check, config->start, config->end);
 }
 
 void router_span_delete_done(struct router_span_delete *deletion) {
@@ -41,8 +42,7 @@ static uint32_t page_rows(const struct router_span_delete *deletion) {
 
 struct router_request router_span_delete_next(const struct router_span_delete *deletion) {
     ASSERT(!deletion->finished);
-    if (deletion->check.state != ROUTER_SPAN_CHECK_OVER)
-        return router_span_check_next(&deletion->check);
+    if (deletion->check.scans) return router_span_check_next(&deletion->check);
     if (deletion->portion.op_count > 0)
         return (struct router_request){.op = ROUTER_WRITE, .command = &deletion->portion};
     return (struct router_request){.op = ROUTER_SCAN,
@@ -182,14 +182,12 @@ static struct router_reply without_advice(struct router_reply failure) {
 /* The check's first scan dates the deletion, so a ledger that it cannot see is too new to go. */
 static struct router_reply take_check(struct router_span_delete *deletion,
                                       const struct router_reply *reply) {
-    if (reply->code != ROUTER_OK) {
-        struct router_reply failure = without_advice(*reply);
-        if (failure.code == ROUTER_UNKNOWN) failure.code = ROUTER_UNAVAILABLE; /* only a probe */
-        return failure;
-    }
+    if (reply->code != ROUTER_OK) return without_advice(*reply);
     if (deletion->as_of == 0) deletion->as_of = reply->as_of;
-    router_span_check_take(&deletion->check, reply);
-    return (struct router_reply){.code = ROUTER_OK};
+    if (router_span_check_take(&deletion->check, reply))
+        return (struct router_reply){.code = ROUTER_OK};
+    return (struct router_reply){.code = ROUTER_INVALID,
+                                 .text = slice_from_buf(&deletion->check.refusal)};
 }
 
 /* An interval counts once for each range, so a sparse portion may exceed the limit of a write. Any
@@ -201,7 +199,7 @@ static bool may_be_too_wide(const struct router_span_delete *deletion, enum rout
 
 struct router_reply router_span_delete_take(struct router_span_delete *deletion,
                                             const struct router_reply *reply) {
-    if (deletion->check.state != ROUTER_SPAN_CHECK_OVER) return take_check(deletion, reply);
+    if (deletion->check.scans) return take_check(deletion, reply);
     if (may_be_too_wide(deletion, reply->code)) {
         deletion->careful_portions = CAREFUL_PORTIONS;
         deletion->portion = (struct txn_command){0};

@@ -505,16 +505,15 @@ static void tell_facts(void *ctx, struct rpc_node_facts *ret_facts) {
     enum rpc_node_state state = RPC_NODE_STOPPING;
     if (process->daemon.state <= DAEMON_SERVING)
         state = process->daemon.state == DAEMON_SERVING ? RPC_NODE_SERVING : RPC_NODE_STARTING;
-    *ret_facts = (struct rpc_node_facts){
-        .state = state,
-        .serves_clients = process->options.serve_clients,
-        .advertise_client = process->options.advertise_client,
-        .placement_answered_us = placement_client_answered_us(process->placement),
-        .disk_bytes = space.total_bytes,
-        .disk_free_bytes = space.free_bytes,
-        .disk_at_reserve = process->disk.room != RANGE_ROOM_ROOMY,
-        .safeguards = process->store && range_store_settings(process->store).safeguards,
-        .budget = process->daemon.budget};
+    *ret_facts = (struct rpc_node_facts){.state = state,
+                                         .serves_clients = process->options.serve_clients,
+                                         .advertise_client = process->options.advertise_client,
+                                         .placement_answered_us =
+                                             placement_client_answered_us(process->placement),
+                                         .disk_bytes = space.total_bytes,
+                                         .disk_free_bytes = space.free_bytes,
+                                         .disk_at_reserve = process->disk.room != RANGE_ROOM_ROOMY,
+                                         .budget = process->daemon.budget};
     if (state == RPC_NODE_SERVING) ret_facts->engine = process->daemon.engine;
 }
 

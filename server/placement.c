@@ -102,9 +102,8 @@ static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND("standby", CONFIG_BOOL, standby, "false",
                    "the cluster refuses clients until `standby follow` has filled it; give this to "
                    "every member, and run only this release (first start only)"),
-    PLACEMENT_KIND(
-        SETTING_SAFEGUARDS, CONFIG_BOOL, safeguards, "false",
-        "begin with the setting `safeguards` on; give this to every member (first start only)"),
+    PLACEMENT_KIND(SETTING_SAFEGUARDS, CONFIG_BOOL, safeguards, "true",
+                   "has no effect: the safeguards are always on, and cannot be turned off"),
     PLACEMENT_KIND(SETTING_SPREAD_LEASES, CONFIG_BOOL, spread_leases, "false",
                    "begin with the setting `spread-leases` on, unless programs of 0.2.0 need the "
                    "cluster; give this to every member (first start only)"),
@@ -248,6 +247,11 @@ static enum status prepare(void *ctx, struct buf *error) {
                    settings[i].value);
         return STATUS_INVALID;
     }
+    if (!options->safeguards) {
+        buf_printf(error, "the safeguards are always on: remove --no-safeguards, or `safeguards: "
+                          "false` from the configuration");
+        return STATUS_INVALID;
+    }
     if (options->split_keys[0] && options->initial_ranges > 0)
         log_warn("option_ignored", "option=--initial-ranges reason=\"--split-keys decides\"");
     return check_bootstrap(options, error);
@@ -331,7 +335,6 @@ static enum status open_driver(struct placement_process *process, struct buf *er
     config.split_keys = options->split_keys;
     config.is_born_closed = options->standby;
     config.is_born_spread = options->spread_leases;
-    config.is_born_safeguarded = options->safeguards;
     config.has_backup_user = options->backup_user;
     config.requires_tls = !security_accepts_plaintext();
     config.timestamp_window_ms = options->timestamp_window_ms;

@@ -31,6 +31,7 @@ txn_sources = files(
   'reserved/keys.c',
   'reserved/short_form.c',
   'row_cache.c',
+  'safeguards.c',
   'status_probe.c',
   'sweep.c',
   'version_guards.c',

@@ -1,5 +1,5 @@
-/* Raw changes of a ledger's rows: those that ledger/ has not made as bookkeeping. With the setting
- * `safeguards`, a range's leader refuses them unless they consent (docs/internals/ledgers.md).
+/* Raw changes of a ledger's rows: those that ledger/ has not made as bookkeeping. They are refused
+ * unless they consent (docs/internals/ledgers.md).
  *
  * Threads: any. */
 #ifndef FLOTILLA_TXN_SAFEGUARDS_H
@@ -12,10 +12,7 @@ static inline bool txn_key_lies_in_ledger(struct slice key) {
     return slice_has_prefix(key, SLICE_LITERAL(ACCESS_LEDGER_PREFIX));
 }
 
-/* Lets the operation pass the safeguards. One on any other key stays as it is.
- *
- * A router drops the consent before cluster version 9. But servers of release 0.5.0 refuse it in
- * the public API, so a client consents unasked only from that version on. */
+/* Lets the operation pass the safeguards. One on any other key stays as it is. */
 static inline void txn_op_consent(struct txn_op *op) {
     op->may_damage_ledgers = txn_key_lies_in_ledger(op->key);
 }
@@ -54,25 +51,9 @@ static inline const struct txn_op *txn_ops_lacking_consent(const struct txn_op *
     return NULL;
 }
 
-/* A write that asks whether the safeguards refuse a change of the key. If they do not, its guards
- * refuse it, since they contradict each other. In this order they make no status probe
- * (status_probe.h), which the safeguards let pass. It must not move, and borrows its slices. */
-struct txn_safeguards_probe {
-    struct txn_guard guards[2];
-    struct txn_op op;
-    struct txn_command command;
-};
-
-static inline void txn_safeguards_probe_init(struct txn_safeguards_probe *probe,
-                                             struct slice request_id, struct slice key) {
-    probe->guards[0] = (struct txn_guard){.kind = TXN_GUARD_ABSENT, .key = key};
-    probe->guards[1] = (struct txn_guard){.kind = TXN_GUARD_EXISTS, .key = key};
-    probe->op = (struct txn_op){.kind = TXN_OP_DELETE, .key = key};
-    probe->command = (struct txn_command){.request_id = request_id,
-                                          .guard_count = 2,
-                                          .guards = probe->guards,
-                                          .op_count = 1,
-                                          .ops = &probe->op};
-}
+/* The same for a command. A question about a request id changes no row, and passes. */
+const struct txn_op *txn_safeguards_refused_op(const struct txn_command *command);
+/* Appends the refusal of a raw change to the key. */
+void txn_safeguards_explain(struct buf *text, struct slice key);
 
 #endif

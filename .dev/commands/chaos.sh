@@ -11,7 +11,7 @@ requests again, late. Exit code 0 only if the rules of bench/chaos/README.md hol
 keeps its logs and data in build/logs/chaos/.
 
     ./dev chaos                               a fresh seed
-    ./dev chaos --seed 7                      an odd seed turns the setting `safeguards` on
+    ./dev chaos --seed 7                      the same acts and choices each time
     ./dev chaos --play archive switch_over    these acts, in this order
     ./dev chaos --seed 7 --habits             with a careful operator
 TEXT

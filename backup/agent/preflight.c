@@ -6,24 +6,16 @@
 #include "base/assert.h"
 #include "base/control/backup_note.h"
 #include "base/numbers.h"
-#include "placement/state/backup.h"
-#include "placement/state/settings.h"
 #include "storage/mvcc.h"
 
 #define LATE_MS 10000U /* a continuous backup whose manifest is so late counts as dead */
 #define RETRIES_PER_LOOK 5U
 
-#define GONE "the target is empty, but the cluster has stored a backup there (%.*s)"
 #define CUT_SHORT \
     "the backup lacks its newest files: the cluster has stored it up to version %" PRIu64
-#define IN_USE "a continuous backup writes to this target"
 
 static const struct backup_catalog *catalog_of(const struct agent_preflight *preflight) {
     return backup_archive_catalog(preflight->state->config.archive);
-}
-
-static void refuse(const struct agent_preflight *preflight) {
-    agent_fail(preflight->state, STATUS_MISMATCH, slice_from_buf(&preflight->refusal));
 }
 
 /* ---- losses ---- */
@@ -39,12 +31,10 @@ static void check_empty(struct agent_preflight *preflight, const struct control_
             last = hold;
     }
     if (!last || config->accepts_loss) return;
-    buf_printf(&preflight->warnings,
-               GONE "; if its volume is not mounted, stop this run, mount it, and start again\n",
-               (int)last->name.len, (const char *)last->name.data);
     buf_printf(&preflight->refusal,
-               GONE ". Mount its volume, or give --to the place that it was moved to. To begin a "
-                    "new backup here, run it again with --accept-loss",
+               "the target is empty, but the cluster has stored a backup there (%.*s). Mount its "
+               "volume, or give --to the place that it was moved to. To begin a new backup "
+               "here, run it again with --accept-loss",
                (int)last->name.len, (const char *)last->name.data);
 }
 
@@ -62,7 +52,6 @@ static void check_damage(struct agent_preflight *preflight, uint64_t recorded_ts
                "%s, and may have recorded the promotion of a standby. Put back a good copy. If no "
                "standby was promoted, you can also run it again with --accept-loss",
                damage);
-    refuse(preflight);
 }
 
 static void check_end(struct agent_preflight *preflight, uint64_t recorded_ts) {
@@ -110,13 +99,10 @@ static void check_continuous(struct agent_preflight *preflight, const struct his
         await_moment(preflight);
         return;
     }
-    buf_printf(&preflight->warnings, IN_USE ", and ends now; start it again after this run\n");
-    if (preflight->refusal.len == 0)
-        buf_printf(&preflight->refusal,
-                   IN_USE ", and this run would end it. Stop it first; if it has crashed, wait "
-                          "%" PRIu64 " s. Or run it again with --take-over",
-                   (left_ms + 999) / 1000);
-    if (preflight->damage.text.len > 0) refuse(preflight);
+    buf_printf(&preflight->refusal,
+               "a continuous backup writes to this target, and this run would end it. Stop it "
+               "first; if it has crashed, wait %" PRIu64 " s. Or run it again with --take-over",
+               (left_ms + 999) / 1000);
 }
 
 /* ---- the steps ---- */
@@ -128,9 +114,10 @@ static void check(struct agent_preflight *preflight, const struct control_reply 
     if (catalog->cluster_id != list->facts.cluster_id || catalog->handover.closed_by) return;
     const struct history_hold *hold = backup_hold_find(catalog, list);
     if (preflight->damage.text.len > 0) check_damage(preflight, hold ? hold->progress_ts : 0);
-    if (!hold || preflight->state->report.over) return;
+    if (!hold || preflight->refusal.len > 0) return;
     check_end(preflight, hold->progress_ts);
-    if (!preflight->state->config.continuous) check_continuous(preflight, hold, list->facts.now_ts);
+    if (!preflight->state->config.continuous && preflight->refusal.len == 0)
+        check_continuous(preflight, hold, list->facts.now_ts);
 }
 
 static void on_opened(void *ctx, enum status status, const char *error) {
@@ -145,25 +132,10 @@ static void on_opened(void *ctx, enum status status, const char *error) {
     check(preflight, &list);
     if (report->awaits_continuous)
         preflight->step = PREFLIGHT_LIST;
-    else if (preflight->refusal.len > 0 &&
-             feature_is_on(FEATURE_SAFEGUARDS, list.facts.cluster_version))
-        preflight->step = PREFLIGHT_SAFEGUARDS;
+    else if (preflight->refusal.len > 0)
+        agent_fail(preflight->state, STATUS_MISMATCH, slice_from_buf(&preflight->refusal));
     else
         preflight->step = PREFLIGHT_PASSED;
-}
-
-/* Placement's backup is the only form of the settings that the permission `backup` may read. One
- * of a later release counts as having them. */
-static bool has_safeguards(struct slice bytes) {
-    struct buf parts = {0}, error = {0};
-    struct placement_backup backup = {.parts = &parts};
-    struct placement_settings settings = {.values.safeguards = true};
-    if (placement_backup_decode(bytes, &backup, &error) == STATUS_OK)
-        placement_settings_read(&backup.state.options, &(struct cluster_settings){0}, &settings);
-    placement_state_done(&backup.state);
-    buf_done(&parts);
-    buf_done(&error);
-    return settings.values.safeguards;
 }
 
 static void on_reply(void *ctx, const struct control_reply *reply) {
@@ -174,21 +146,17 @@ static void on_reply(void *ctx, const struct control_reply *reply) {
     if (control_may_pass(reply->status)) {
         buf_assign(&preflight->trouble, reply->text);
         preflight->call_at_us = state->now_us + state->config.retry_us;
-    } else if (reply->denied && preflight->step == PREFLIGHT_LIST) {
+    } else if (reply->denied) {
         agent_fail(state, reply->status,
                    SLICE_LITERAL("a backup needs the permission backup on the whole cluster: ask "
                                  "an administrator for it"));
     } else if (reply->status != STATUS_OK) {
         agent_fail(state, reply->status, reply->text);
-    } else if (preflight->step == PREFLIGHT_LIST) {
+    } else {
         if (!preflight->began_ts) preflight->began_ts = reply->facts.now_ts;
         buf_clear(&preflight->list);
         control_reply_encode(&preflight->list, reply);
         preflight->step = PREFLIGHT_OPEN;
-    } else if (has_safeguards(reply->backup)) {
-        refuse(preflight);
-    } else {
-        preflight->step = PREFLIGHT_PASSED;
     }
 }
 
@@ -201,8 +169,7 @@ bool agent_preflight_poll(struct agent_preflight *preflight) {
     if (preflight->trouble.len > 0) state->report.trouble = buf_text(&preflight->trouble);
     if (preflight->calling || !agent_is_due(state, preflight->call_at_us)) return false;
     preflight->calling = true;
-    const struct control_request request = {
-        .op = preflight->step == PREFLIGHT_LIST ? CONTROL_LIST : CONTROL_BACKUP};
+    const struct control_request request = {.op = CONTROL_LIST};
     if (preflight->step == PREFLIGHT_OPEN)
         backup_archive_open_to_write(state->config.archive, &preflight->damage, on_opened,
                                      preflight);

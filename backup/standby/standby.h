@@ -47,12 +47,11 @@ enum backup_activity {
     BACKUP_UNDOING, /* a forced promotion removes half an increment */
 };
 
-/* What a promotion has seen of the primary that it would close. */
+/* What a promotion has seen of the primary that it would close. Only UNSEEN lets it go on. */
 enum backup_primary {
     BACKUP_PRIMARY_UNSEEN,
-    BACKUP_PRIMARY_MAY_LIVE,   /* its backup's moments are too far apart to wait for one */
-    BACKUP_PRIMARY_LIVES,      /* the promotion goes on after a pause */
-    BACKUP_PRIMARY_IS_GUARDED, /* it lives and has safeguards, so the promotion is refused */
+    BACKUP_PRIMARY_MAY_LIVE, /* its backup's moments are too far apart to wait for one */
+    BACKUP_PRIMARY_LIVES,
 };
 
 /* Valid until the next turn. */

@@ -40,9 +40,8 @@
     "is retried later may be applied twice"
 #define HELP_retention_ms \
     "how long to keep versions after they are replaced or deleted; 0s: forever"
-#define HELP_safeguards                                                                          \
-    "refuse raw changes to a ledger's rows, even root's, unless they say --may-damage-ledgers; " \
-    "and the replacement of a live primary without --replace-primary"
+#define HELP_safeguards \
+    "always on: raw changes to a ledger's rows need --may-damage-ledgers, even root's"
 #define HELP_spread_leases \
     "split the rows of leases and holds; programs of 0.2.0 can then neither use nor back them up"
 #define HELP_transfers_max "most leader transfers at a time"

@@ -52,8 +52,7 @@
     X(retention_ms, LIFETIME, "retention", SETTING_RETENTION_S_DEFAULT "s",                       \
       SETTING_RETENTION_MS_MIN, SETTING_RETENTION_MS_MAX, .flag = "retention-s",                  \
       .for_nodes = true, .feature = FEATURE_NODE_SETTINGS)                                        \
-    X(safeguards, SWITCH, SETTING_SAFEGUARDS, "off", 0, 1, .for_nodes = true,                     \
-      .feature = FEATURE_SAFEGUARDS)                                                              \
+    X(safeguards, SWITCH, SETTING_SAFEGUARDS, "on", 1, 1, .for_nodes = true)                      \
     X(spread_leases, SWITCH, SETTING_SPREAD_LEASES, "off", 0, 1, .for_nodes = true,               \
       .feature = FEATURE_SPREAD_LEASES)                                                           \
     X(transfers_max, COUNT, "transfers", "64", 1, 4096)

@@ -21,10 +21,7 @@ def unmount_backup(world: World) -> None:
     pair.kill("backup", "follower")
     away = target.rename(pair.new_path("unmounted"))
     said = world.operator.once("backup", "run", "--to", target)
-    Rule.TRUTH.require("volume" in said.text and said.code == int(world.safeguards),
-                       f"the backup is away, but {said}")
-    if not world.safeguards:  # it has begun a new backup there
-        target.rename(pair.new_path("beneath"))
+    Rule.TRUTH.require("volume" in said.text and said.code == 1, f"the backup is away, but {said}")
     away.rename(target)
     for name in "backup", "follower":
         pair.agents[name].launch()

@@ -15,14 +15,12 @@ from world import World, act, open_accounts
 
 
 def damage(world: World, *words: object) -> None:
-    """With safeguards it takes consent. Either way, the books must not be called sound then."""
+    """It takes consent, and the books must not be called sound then."""
     operator = world.operator
-    if world.safeguards:
-        refused = operator.once(*words)
-        Rule.ADVICE.require(refused.code != 0, f"in spite of the safeguards, {refused}")
-        audit.sound(world)
-        words += ("--may-damage-ledgers",)
-    operator.must(*words)
+    refused = operator.once(*words)
+    Rule.ADVICE.require(refused.code != 0, f"in spite of the safeguards, {refused}")
+    audit.sound(world)
+    operator.must(*words, "--may-damage-ledgers")
     checked = operator.once("ledger", "check", LEDGER)
     Rule.TRUTH.require(checked.code != 0, f"the books are damaged, but {checked}")
     world.crowd.repeat_impatiently(world.pair.primary.for_clients.address)
@@ -220,4 +218,4 @@ def leave_out_adjustment(world: World) -> None:
 def remove_foreign_key(world: World) -> None:
     key = PREFIX + world.new_id("note")
     damage(world, "put", key, "to do")
-    world.operator.must("delete", key, *(["--may-damage-ledgers"] if world.safeguards else []))
+    world.operator.must("delete", key, "--may-damage-ledgers")

@@ -165,12 +165,9 @@ def promote_by_mistake(world: World) -> None:
     pair, operator, agent = world.pair, world.operator, world.pair.agents["backup"]
     promotion = "standby", "promote", "--from", pair.backup.url
     said = operator.once(*promotion, at=pair.second)
-    if world.safeguards:
-        Rule.ONE_PRIMARY.require(said.code != 0, f"the primary is alive, but {said}")
-        pair.followed()
-        operator.must(*promotion, "--replace-primary", at=pair.second)
-    else:
-        Rule.TRUTH.require(said.code == 0 and "will close it" in said.text, f"no warning: {said}")
+    Rule.ONE_PRIMARY.require(said.code != 0, f"the primary is alive, but {said}")
+    pair.followed()
+    operator.must(*promotion, "--replace-primary", at=pair.second)
     Rule.ONE_PRIMARY.eventually("the backup ends", lambda: not agent.running())
     Rule.ONE_PRIMARY.require(not pair.primary.takes_writes(), "both clusters take writes")
     operator.must("standby", "switch", "--cancel", "--force")

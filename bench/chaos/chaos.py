@@ -42,7 +42,7 @@ LOGS = ROOT / "build" / "logs" / "chaos"
 def parse_arguments(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev chaos", description=__doc__)
     parser.add_argument("--seed", type=int, default=random.randrange(10**6), metavar="N",
-                        help="an odd one turns `safeguards` on; default: a fresh one")
+                        help="fixes the acts and their choices; default: a fresh one")
     parser.add_argument("--acts", type=int, default=6, metavar="N", help="how many; default 6")
     parser.add_argument("--play", nargs="+", choices=ACTS, metavar="ACT",
                         help=f"these acts, in this order: {', '.join(ACTS)}")
@@ -93,7 +93,6 @@ def main(words: list[str]) -> int:
     arguments = parse_arguments(words)
     seed, began_s = arguments.seed, time.monotonic()
     names = arguments.play or choose_acts(seed, arguments.acts)
-    safeguards = seed % 2 == 1 and commands.has_flag("put", "may-damage-ledgers")
     bad_habits = habits.of_seed(seed) if arguments.habits is None else arguments.habits
     LOGS.mkdir(parents=True, exist_ok=True)
     directory = pathlib.Path(tempfile.mkdtemp(prefix=f"seed-{seed}-", dir=LOGS))
@@ -104,10 +103,9 @@ def main(words: list[str]) -> int:
         with open(directory / "acts.log", "a") as log:
             print(line, file=log)
 
-    say(f"seed {seed}, {'with' if safeguards else 'without'} safeguards; "
-        f"habits: {', '.join(bad_habits) or 'none'}")
+    say(f"seed {seed}; habits: {', '.join(bad_habits) or 'none'}")
     try:
-        with contextlib.closing(World(seed, directory, safeguards, bad_habits, say)) as world:
+        with contextlib.closing(World(seed, directory, bad_habits, say)) as world:
             figures = play(world, seed, names)
         require_effort(figures)
     except Exception as error:
@@ -117,7 +115,7 @@ def main(words: list[str]) -> int:
             f"{shlex.join(['--habits', *bad_habits])}")
         return 1
     shutil.rmtree(directory)
-    print(json.dumps({"seed": seed, "safeguards": safeguards, "habits": bad_habits, **figures}))
+    print(json.dumps({"seed": seed, "habits": bad_habits, **figures}))
     return 0
 
 

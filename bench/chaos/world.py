@@ -28,9 +28,9 @@ def open_accounts(site: Site) -> None:
 
 
 class World:
-    def __init__(self, seed: int, directory: pathlib.Path, safeguards: bool, habits: list[str],
+    def __init__(self, seed: int, directory: pathlib.Path, habits: list[str],
                  say: Callable[[str], None]) -> None:
-        self.safeguards, self.say = safeguards, say
+        self.say = say
         self.random = random.Random(seed)
         self.duplicates = Duplicates(seed)
         self.pair = Pair(directory, self.duplicates)
@@ -44,8 +44,6 @@ class World:
         primary = self.pair.primary
         primary.start_empty(self.pair.new_path(primary.name))
         primary.servers.admin("settings", "set", "retention", "1h")
-        if self.safeguards:
-            primary.servers.admin("settings", "set", "safeguards", "on")
         open_accounts(primary)
         self.pair.run_feed()
         self.pair.set_up_standby()

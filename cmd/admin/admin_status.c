@@ -445,7 +445,7 @@ static void name_paused_ledgers(struct status_command *command, struct buf *line
     const struct rpc_ledger_question question = {
         command->loop, nodes,    command->count,      command->options.timeout_ms * 1000,
         command,       ask_time, add_abandoned_ledger};
-    command->report.has_ledger = rpc_node_report_paused_ledgers(&question, command->json, lines);
+    rpc_node_report_paused_ledgers(&question, command->json, lines);
     memory_free((void *)nodes);
 }
 

@@ -6,7 +6,6 @@
 #include "base/numbers.h"
 #include "base/prefix.h"
 #include "base/printable.h"
-#include "cmd/backup/recorded.h"
 #include "leases/leases.h"
 
 #define NAMED_MAX 100U
@@ -133,12 +132,8 @@ static void name_holds(const struct search *search) {
                              count - NAMED_MAX);
 }
 
-static int check_safeguards(const struct search *search) {
-    struct job *job = search->job;
-    bool are_on = false;
-    const int exit_code = recorded_safeguards(job, &are_on);
-    if (exit_code != CMD_OK || !are_on) return exit_code;
-    buf_printf(&job->error,
+static int refuse(const struct search *search) {
+    buf_printf(&search->job->error,
                "the restored values may still include amounts that open holds have taken since, "
                "which would then count twice. Nothing was changed. Stop the clients of these keys, "
                "and restore when their holds have been released or have lapsed. To correct the "
@@ -168,11 +163,11 @@ static int conclude(struct search *search, const struct give_backs_restore *rest
         return CMD_FAILED;
     }
     if (missing_only || (search->count == 0 && search->code == ROUTER_OK)) return CMD_OK;
-    const int exit_code = restore->ignores_holds ? CMD_OK : check_safeguards(search);
-    if (exit_code == CMD_OK && search->count > 0)
+    if (!restore->ignores_holds) return refuse(search);
+    if (search->count > 0)
         common_complain_text(job->command, "an amount that was reserved after the restored moment "
                                            "will count twice; correct these keys afterwards");
-    return exit_code;
+    return CMD_OK;
 }
 
 int give_backs_check(struct job *job, const struct give_backs_restore *restore) {

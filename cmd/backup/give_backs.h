@@ -12,7 +12,7 @@ struct give_backs_restore {
     bool missing_only, ignores_holds;
 };
 
-/* Names the holds whose amounts may count twice, and refuses if the cluster has safeguards. With
+/* Names the holds whose amounts may count twice, and refuses unless it `ignores_holds`. With
  * `missing_only`, it always refuses, but only if their keys are missing. Returns CMD_OK, or the
  * exit code with a sentence in the job's error. Call it outside of job_run. */
 int give_backs_check(struct job *job, const struct give_backs_restore *restore) MUST_CHECK;

@@ -3,7 +3,6 @@
 #include "backup/agent/hold.h"
 #include "base/assert.h"
 #include "cmd/moment.h"
-#include "rpc/placement/placement_client.h"
 
 #define RETRY_US 200000U
 
@@ -74,24 +73,4 @@ bool recorded_is_lost(uint64_t recorded_ts, const struct backup_catalog *catalog
         "the backup lacks its newest files: it ends at %s, but the cluster has stored it up to %s",
         moment_format(newest_ts).text, moment_format(recorded_ts).text);
     return true;
-}
-
-static void on_status(void *ctx, enum status status, struct slice text, struct slice json) {
-    struct question *question = ctx;
-    note_answer(question, status, text);
-    buf_assign(question->answer, json);
-}
-
-static void send_status(struct job *job, struct question *question) {
-    placement_client_status(router_runtime_placement(job->runtime), on_status, question);
-}
-
-int recorded_safeguards(struct job *job, bool *ret_are_on) {
-    struct buf json = {0};
-    const int exit_code = ask(job, send_status, &json);
-    cJSON *status = cJSON_Parse(buf_text(&json));
-    if (exit_code == CMD_OK) *ret_are_on = cJSON_IsTrue(cJSON_GetObjectItem(status, "safeguards"));
-    cJSON_Delete(status);
-    buf_done(&json);
-    return exit_code;
 }

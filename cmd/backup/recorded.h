@@ -1,6 +1,6 @@
-/* What a cluster knows about its backups, and whether it has `safeguards`. These block, outside of
- * job_run and after job_connect, for up to the job's patience. They return CMD_OK, or the exit code
- * with a sentence in the job's error. */
+/* What a cluster knows about its backups. The question blocks, outside of job_run and after
+ * job_connect, for up to the job's patience. It returns CMD_OK, or the exit code with a sentence in
+ * the job's error. */
 #ifndef FLOTILLA_CMD_BACKUP_RECORDED_H
 #define FLOTILLA_CMD_BACKUP_RECORDED_H
 
@@ -13,7 +13,5 @@ uint64_t recorded_moment(const struct buf *list, const struct backup_catalog *ca
 bool recorded_is_same_cluster(const struct buf *list, const struct backup_catalog *catalog);
 /* Whether the backup ends before that moment. If so, it appends a clause that says so. */
 bool recorded_is_lost(uint64_t recorded_ts, const struct backup_catalog *catalog, struct buf *out);
-
-int recorded_safeguards(struct job *job, bool *ret_are_on) MUST_CHECK;
 
 #endif

@@ -47,7 +47,7 @@ static const struct config_option restore_options[] = {
            "with --prefix: open a ledger although its books are unsound, or lose later transfers",
            .flag_only = true),
     OPTION("ignore-holds", CONFIG_BOOL, ignore_holds, "false", "", 0, 0,
-           "with --prefix: despite the setting safeguards, restore keys that later holds will give "
+           "with --prefix: restore even the keys that later holds will give "
            "back to",
            .flag_only = true),
     OPTION("leave-out", CONFIG_LIST, leave_out, "", "", 0, 0,
@@ -276,17 +276,12 @@ static int check_newest(struct job *job, const struct backup_catalog *catalog,
                         uint64_t recorded_ts) {
     struct buf loss = {0};
     if (!recorded_is_lost(recorded_ts, catalog, &loss)) return CMD_OK;
-    bool refuses = false;
-    const int exit_code = recorded_safeguards(job, &refuses);
-    if (refuses)
-        buf_printf(
-            &job->error,
-            "%s. Nothing was changed. Put them back, or choose the older moment with --at %" PRIu64,
-            buf_text(&loss), backup_catalog_newest_moment(catalog));
-    else
-        common_complain(job->command, &loss);
+    buf_printf(
+        &job->error,
+        "%s. Nothing was changed. Put them back, or choose the older moment with --at %" PRIu64,
+        buf_text(&loss), backup_catalog_newest_moment(catalog));
     buf_done(&loss);
-    return refuses ? CMD_FAILED : exit_code;
+    return CMD_FAILED;
 }
 
 static int check_against(const struct run *run, struct backup_archive *archive,

@@ -14,8 +14,6 @@
 #include "cmd/moment.h"
 
 #define QUIET_US (BACKUP_AGENT_REST_US_MAX + 5000000U)
-#define CLOSING_WARNING \
-    "this promotion will close it. For a test, press Ctrl-C now, and add --drill"
 
 struct options {
     struct job_options job;
@@ -97,7 +95,7 @@ static const struct config_table promote_table = {
         "Makes a standby the primary. It catches up, closes the backup so that no agent can add to "
         "it, applies the rest, and opens the cluster for writes. Unless the old primary "
         "has switched over, make sure first that its clients cannot reach it. If the backup still "
-        "advances, the command warns, or refuses if the primary has the setting safeguards. An "
+        "advances, the primary is alive, and the command needs --replace-primary. An "
         "interrupted promotion goes on when you run it again.",
     .examples =
         "  flotilla standby promote --from s3://backups/ledger --placement west1:7001 --planned\n"
@@ -186,19 +184,11 @@ static void tell_progress(struct run *run, enum backup_activity before) {
 
 static void tell_of_primary(const struct run *run, const struct backup_standby_report *before) {
     const struct backup_standby_report *report = &run->report;
-    const char *command = run->job->command;
     if (report->observation_us != before->observation_us)
-        job_inform(command,
+        job_inform(run->job->command,
                    "waiting up to %.0f s to see whether the backup still advances; "
                    "--replace-primary skips this",
                    (double)report->observation_us / 1e6);
-    if (report->primary == before->primary) return;
-    if (report->primary == BACKUP_PRIMARY_MAY_LIVE)
-        common_complain_text(command, "warning: the backup's next moment may take longer than "
-                                      "that. If the primary is alive, " CLOSING_WARNING);
-    if (report->primary == BACKUP_PRIMARY_LIVES)
-        common_complain_text(command, "warning: the backup still advances, so its primary is "
-                                      "alive, and " CLOSING_WARNING);
 }
 
 static uint64_t tick(void *ctx, uint64_t now_us) {

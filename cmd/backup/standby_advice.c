@@ -4,6 +4,10 @@
 
 #include "cmd/moment.h"
 
+#define LIVE_PRIMARY_ADVICE                                                                     \
+    "To open this cluster for tests, add --drill. To move without a loss, begin with `standby " \
+    "switch` at the primary. To close the primary and lose its last writes, add --replace-primary"
+
 static void tell_what_is_lost(const struct backup_standby_report *report, struct buf *out) {
     if (report->is_closed_by_hand)
         buf_printf(out, "%s", STANDBY_LOST_WRITES_ADVICE);
@@ -79,10 +83,9 @@ static const char *at_standby(enum backup_task task, bool may_force,
                               const struct backup_standby_report *report) {
     const enum status status = report->own.status;
     if (status == STATUS_LOCKED || status == STATUS_UNSUPPORTED) return "";
-    if (report->primary == BACKUP_PRIMARY_IS_GUARDED)
-        return ". To open this cluster for tests, add --drill. To move without a loss, begin with "
-               "`standby switch` at the primary. To close the primary and lose its last writes, "
-               "add --replace-primary. Once its backup has stopped, no flag is needed";
+    if (report->primary == BACKUP_PRIMARY_LIVES)
+        return ". " LIVE_PRIMARY_ADVICE ". Once its backup has stopped, no flag is needed";
+    if (report->primary == BACKUP_PRIMARY_MAY_LIVE) return ". " LIVE_PRIMARY_ADVICE;
     if (!report->own.over) return "; run the command again to go on";
     if (report->has_stopped) return after_stop(task, report);
     return may_force && report->role.moment_ts && status != STATUS_MISMATCH

@@ -74,7 +74,6 @@ static int delete_span(struct kv_session *session, const struct delete_span_opti
     if (code != ROUTER_OK && library_client_interrupted(kv_library(session)))
         buf_assign(&why, SLICE_LITERAL("interrupted"));
     print_result(session, &deletion);
-    if (began && deletion.check.found.len > 0) kv_warn_of_raw_change(COMMAND);
     if (code != ROUTER_OK && began)
         common_complain_text(COMMAND,
                              "stopped after at least %" PRIu64 " keys: %s. To finish, run the same "

@@ -48,12 +48,6 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
     bool decided = reply->code == ROUTER_OK;
     if (decided && reply->outcome->result == TXN_DONE) {
         import->progress.rows += batch->count;
-        /* Before there are safeguards, the entries of an archive carry no consent either. */
-        const bool may_be_archive =
-            import->check.passed &&
-            !feature_is_on(FEATURE_SAFEGUARDS, import->history.cluster.version);
-        if (!import->has_warned && !may_be_archive)
-            import->has_warned = kv_warn_if_raw("import", &batch->command);
         return;
     }
     import->has_written_part |= batch->sent->has_done_part;

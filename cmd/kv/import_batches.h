@@ -49,8 +49,7 @@ struct import {
     uint64_t counted_line; /* the keys up to this line are in `keys` */
     uint64_t next_line;    /* all before it are imported, or in the first batch */
     int batch_exit_code;
-    bool refused;    /* the last batch was, so its request id is used up */
-    bool has_warned; /* of a raw change to a ledger */
+    bool refused; /* the last batch was, so its request id is used up */
     bool has_told_of_lease;
     bool has_written_part; /* of a batch that has failed */
 };

@@ -34,7 +34,6 @@ struct copy {
     bool answered;          /* the present request */
     enum txn_result result; /* of the last write */
     int exit_code;
-    bool has_warned; /* of a raw change to a ledger */
     struct buf error;
 };
 
@@ -129,7 +128,6 @@ static void write_batch(struct copy *copy, struct txn_op *ops, uint32_t count) {
     if (copy->exit_code != CMD_OK) return;
     if (copy->result == TXN_DONE) {
         copy->progress.rows += count;
-        if (!copy->has_warned) copy->has_warned = kv_warn_if_raw("import", &command);
     } else if (copy->result == TXN_REFUSED_GUARD) {
         copy->expired_keys += count;
     } else {

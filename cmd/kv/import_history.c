@@ -223,8 +223,7 @@ static int admit_group(struct import_history *history, struct returning *group,
         struct txn_op put = {TXN_OP_PUT, .key = group->entries[i].key,
                              .value = group->entries[i].value};
         if (is_judged && !fits(history, group, i)) continue;
-        if (is_judged && feature_is_on(FEATURE_SAFEGUARDS, history->cluster.version))
-            txn_op_consent(&put);
+        if (is_judged) txn_op_consent(&put);
         write->ops[write->op_count++] = put;
     }
     return CMD_OK;

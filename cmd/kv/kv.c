@@ -561,7 +561,6 @@ static int say_decided(const struct write_ctx *write, const struct txn_outcome *
     else
         print_outcome(write, outcome);
     if (outcome->result != TXN_DONE) return CMD_FAILED;
-    kv_warn_if_raw(write->session->table->command, write->command);
     if (write->session->output_errno == 0) return CMD_OK;
     common_complain_text(write->session->table->command,
                          "done, but the result could not be printed. Run the same command again "

@@ -105,11 +105,10 @@ struct shell {
     struct buf request_id, scope, anchor; /* the bytes of their flags; empty: none */
     uint64_t savepoints[SAVEPOINTS_MAX];
     uint32_t savepoint_count;
-    uint64_t ttl_ms;    /* of the puts and inserts that follow; 0: none */
-    bool writes_ledger; /* a statement has named a key of one */
-    bool has_hinted;    /* at a flag for keys; once is enough */
-    struct buf error;   /* of the statement's notation */
-    char where[32];     /* "line 7: " while a statement other than commit runs; else empty */
+    uint64_t ttl_ms;  /* of the puts and inserts that follow; 0: none */
+    bool has_hinted;  /* at a flag for keys; once is enough */
+    struct buf error; /* of the statement's notation */
+    char where[32];   /* "line 7: " while a statement other than commit runs; else empty */
 };
 
 static struct flotilla_bytes bytes_of(struct slice slice) {
@@ -340,8 +339,6 @@ static int commit(struct shell *shell) {
     stop_deadline_on_patience_over(interrupt, shell->db);
     const enum flotilla_code code = flotilla_commit(shell->txn);
     stop_deadline_on_patience_over(NULL, NULL);
-    if (code == FLOTILLA_OK && shell->writes_ledger && !shell->options->may_damage_ledgers)
-        kv_warn_of_raw_change("txn");
     return say_outcome(shell, code);
 }
 
@@ -393,8 +390,6 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
         code = control(shell, word, rest);
     } else if (write_parts_parse_statement(&item, form, &parts, &shell->error) == STATUS_OK) {
         if (parts.input) *parts.input = SLICE_LITERAL("-"); /* standard input is taken */
-        if (txn_ops_lacking_consent(parts.command.ops, parts.command.op_count))
-            shell->writes_ledger = true;
         if (parts.command.op_count > 0) keep_id_plain(shell, parts.command.ops[0].key);
         code = check(shell, write_op(shell->txn, &parts, shell->ttl_ms));
     }

@@ -162,8 +162,6 @@ int lease_demand(struct lease_asker *asker, const char *noun, struct lease_quest
     int exit_code = lease_ask(asker, question);
     if (exit_code != CMD_OK) return exit_code;
     const struct kv_lease_answer *answer = asker->answer;
-    if (answer->result == LEASE_DONE && question.command)
-        kv_warn_if_raw(asker->name, question.command);
     if (answer->result == LEASE_DONE) return CMD_OK;
     if (answer->outcome) {
         say_refusal(asker, &question);

@@ -177,12 +177,12 @@ static void write_host(struct setup *setup, size_t idx) {
     const struct setup_host *host = &setup->hosts[idx];
     const char *members = addresses(setup, SETUP_MEMBERS, PLACEMENT_PORT);
     const char *any = strchr(host->name, ':') ? "[::]" : "0.0.0.0";
-    const char *placement = setup_text(
-        setup,
-        "listen: \"%s:" PLACEMENT_PORT "\"\nadvertise: \"%s:" PLACEMENT_PORT "\"\n"
-        "http-listen: \"%s:" SETUP_CONSOLE_PORT "\"\nspread-leases: true\nsafeguards: true\n"
-        "%sbootstrap: true\njoin: \"%s\"\n",
-        any, host->bracketed, any, setup->followed ? "standby: true\n" : "", members);
+    const char *placement =
+        setup_text(setup,
+                   "listen: \"%s:" PLACEMENT_PORT "\"\nadvertise: \"%s:" PLACEMENT_PORT "\"\n"
+                   "http-listen: \"%s:" SETUP_CONSOLE_PORT "\"\nspread-leases: true\n"
+                   "%sbootstrap: true\njoin: \"%s\"\n",
+                   any, host->bracketed, any, setup->followed ? "standby: true\n" : "", members);
     const char *node =
         setup_text(setup,
                    "listen: \"%s:" NODE_PORT "\"\nadvertise: \"%s:" NODE_PORT "\"\n"

@@ -292,12 +292,14 @@ static void on_checked(void *ctx, const struct router_reply *reply) {
         etcd_job_fail_router(job, reply->code, etcd_failure_text(reply));
         return;
     }
-    router_span_check_take(&job->span_check, reply);
-    check_on(job);
+    if (router_span_check_take(&job->span_check, reply))
+        check_on(job);
+    else
+        etcd_job_fail_router(job, ROUTER_INVALID, slice_from_buf(&job->span_check.refusal));
 }
 
 static void check_on(struct etcd_job *job) {
-    if (job->span_check.state == ROUTER_SPAN_CHECK_OVER)
+    if (!job->span_check.scans)
         decide(job);
     else
         etcd_job_ask(job, router_span_check_next(&job->span_check), on_checked, job);
@@ -305,10 +307,8 @@ static void check_on(struct etcd_job *job) {
 
 /* Fails a DeleteRange that they refuse, before it fences a ledger or deletes a portion. */
 static void check_safeguards(struct etcd_job *job, struct etcd_span span) {
-    uint64_t nonce[2] = {prng_next(job->call.caller.prng)};
-    nonce[1] = prng_next(job->call.caller.prng);
     router_span_check_init(&job->span_check, span.key,
-                           etcd_span_is_open(span) ? SLICE_EMPTY : span.end, nonce);
+                           etcd_span_is_open(span) ? SLICE_EMPTY : span.end);
     check_on(job);
 }
 

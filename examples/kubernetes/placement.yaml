@@ -80,7 +80,6 @@ spec:
             - --listen=0.0.0.0:7001
             - --advertise=$(POD).placement.$(NAMESPACE).svc:7001
             - --spread-leases
-            - --safeguards
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

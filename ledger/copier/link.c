@@ -85,8 +85,7 @@ const struct range_row *ledger_link_get(struct ledger_link *link, struct slice k
 const struct txn_outcome *ledger_link_write(struct ledger_link *link, struct txn_command command) {
     const uint64_t id[] = {link->config.entropy[0], link->config.entropy[1], link->writes};
     command.request_id = slice_make(id, sizeof(id));
-    if (feature_is_on(FEATURE_SAFEGUARDS, link->config.cluster_version))
-        txn_command_consent(&command);
+    txn_command_consent(&command);
     const struct router_request write = {.op = ROUTER_WRITE, .command = &command};
     const bool is_decided = router_pager_poll(&link->pager, write);
     link->has_open_write = !is_decided && (link->pager.call || link->pager.failures > 0);

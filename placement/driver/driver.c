@@ -272,11 +272,6 @@ static struct placement_command closing_command(struct placement_driver *driver)
                     {.op = CONTROL_RESTORE_BEGIN, .restore_id = CONTROL_RESTORE_AWAITED}}};
 }
 
-static bool turn_on(struct placement_driver *driver, const char *setting) {
-    return placement_driver_propose_setting(driver, slice_from_text(setting),
-                                            SLICE_LITERAL("on")) == STATUS_OK;
-}
-
 /* A change that an earlier attempt has made already is rejected, and does no harm. */
 static bool add_backup_user(struct placement_driver *driver) {
     const struct slice user = SLICE_LITERAL("backup"), role = SLICE_LITERAL("backups");
@@ -306,8 +301,9 @@ static bool prepare_birth(struct placement_driver *driver) {
         driver->config.has_backup_user && !driver->config.is_born_closed &&
         (is_final || placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION_ACCESS));
     if (adds_user && !add_backup_user(driver)) return false;
-    if (driver->config.is_born_safeguarded && !turn_on(driver, SETTING_SAFEGUARDS)) return false;
-    return !driver->config.is_born_spread || turn_on(driver, SETTING_SPREAD_LEASES);
+    return !driver->config.is_born_spread ||
+           placement_driver_propose_setting(driver, SLICE_LITERAL(SETTING_SPREAD_LEASES),
+                                            SLICE_LITERAL("on")) == STATUS_OK;
 }
 
 /* The cluster's id is drawn by the first leader ever; should two of them draw one, the log decides.

@@ -5,6 +5,7 @@
 
 #include "placement/driver.h"
 #include "placement/state/fingerprint.h"
+#include "placement/state/settings.h"
 
 static uint64_t fingerprint_of_rule(const struct placement_state *state, struct slice start) {
     const struct placement_rule *rule = placement_options_rule(&state->options, start);
@@ -27,7 +28,7 @@ static uint64_t fingerprint_of(const struct placement_state *state,
     if (request->what == PLACEMENT_ADMIN_NODE_SET)
         return fingerprint_of_labels(state, request->node);
     if (request->what == PLACEMENT_ADMIN_SETTING_SET)
-        return placement_fingerprint_text(placement_options_get(&state->options, request->key));
+        return placement_fingerprint_text(placement_settings_stored(&state->options, request->key));
     if (request->what == PLACEMENT_ADMIN_ACCESS_CHANGE)
         return placement_fingerprint_limits(access_limits_of(state->policy, request->access.user));
     return 0;

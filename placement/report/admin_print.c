@@ -285,7 +285,7 @@ void placement_answer_schedulers(struct placement_driver *driver, struct placeme
 static void answer_setting(struct placement_driver *driver, const struct setting_row *setting,
                            cJSON *object, struct buf *lines) {
     struct slice value =
-        placement_options_get(&driver->state.options, slice_from_text(setting->name));
+        placement_settings_stored(&driver->state.options, slice_from_text(setting->name));
     struct buf fallback = {0}, allowed = {0};
     struct buf names = {0};
     /* Without the ends of pauses, so that the value can be set again. */

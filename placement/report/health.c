@@ -508,18 +508,6 @@ static void note_drill(struct verdict *verdict, const struct placement_report *s
          "the pair's clients avoid it; to make it a standby again, empty it and set it up anew");
 }
 
-static void note_safeguards(struct verdict *verdict, const struct placement_report *status) {
-    if (!status->safeguards.known || status->safeguards.value) return;
-    if (status->standby.known)
-        note(verdict, NULL, "the safeguards are off, so a raw write can damage a ledger",
-             "a standby follows its primary's setting, so run `flotilla admin settings "
-             "set " SETTING_SAFEGUARDS " on` there");
-    else if (status->has_ledger)
-        note(verdict, NULL, "the safeguards are off, so a raw write can damage a ledger",
-             "unless a program relies on such writes, run `flotilla admin settings "
-             "set " SETTING_SAFEGUARDS " on`");
-}
-
 /* ---- the role of the cluster ---- */
 
 static void find_replaced(struct verdict *verdict, const char *successor) {
@@ -657,7 +645,6 @@ void placement_health_judge(struct placement_health *health, const struct placem
     note_full_policy(&verdict, status);
     note_last_range(&verdict, status);
     note_timestamps(&verdict, status);
-    note_safeguards(&verdict, status);
     for (size_t i = 0; i < status->node_count; i++) {
         note_drained(&verdict, &status->nodes[i]);
         note_stalls(&verdict, &status->nodes[i]);

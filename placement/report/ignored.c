@@ -35,9 +35,6 @@ static void log_settings(const struct placement_driver *driver, struct placement
     if (driver->config.is_born_spread && driver->state.born && !settings.values.spread_leases)
         LOG_IGNORED("--%s", "the cluster exists already; use `flotilla admin settings set %s on`",
                     SETTING_SPREAD_LEASES, SETTING_SPREAD_LEASES);
-    if (driver->config.is_born_safeguarded && driver->state.born && !settings.values.safeguards)
-        LOG_IGNORED("--%s", "the cluster exists already; use `flotilla admin settings set %s on`",
-                    SETTING_SAFEGUARDS, SETTING_SAFEGUARDS);
     if (given.paused && flags->paused != settings.values.paused) log_overridden("paused");
 }
 

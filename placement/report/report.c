@@ -124,7 +124,6 @@ static const struct placement_field status_fields[] = {
     {PLACEMENT_VALUE(struct placement_report, timestamp_lead_ms)},
     {PLACEMENT_VALUE(struct placement_report, timestamps_throttled)},
     {PLACEMENT_VALUE(struct placement_report, spread_leases)},
-    {PLACEMENT_VALUE(struct placement_report, safeguards)},
     {PLACEMENT_OBJECT(struct placement_report, last_range, last_range_shape)},
     {PLACEMENT_OBJECT(struct placement_report, alarms_ms, alarms_shape)},
     {PLACEMENT_VALUE(struct placement_report, ranges_damaged)},

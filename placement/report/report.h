@@ -126,7 +126,6 @@ struct placement_report {
     uint64_t timestamp_lead_ms;
     bool timestamps_throttled;
     bool spread_leases;
-    struct placement_flag safeguards; /* unknown: the cluster version has none */
     struct placement_report_last_range last_range;
     struct placement_report_alarms alarms_ms;
     uint64_t ranges_damaged;
@@ -149,7 +148,6 @@ struct placement_report {
 
     /* What the reader adds to a status, with the functions below. */
     struct placement_report_members members;
-    bool has_ledger; /* the reader has seen one */
     struct placement_report_trouble *troubles;
     size_t trouble_count, trouble_cap;
 };

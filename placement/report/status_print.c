@@ -29,7 +29,7 @@
  *   node_with_newer_role (0: none has a role that a restored placement lacks),
  *   timestamp_lead_ms (over the leader's wall clock),
  *   timestamps_throttled (requests have waited for the clock in the last seconds),
- *   safeguards (the setting; null before cluster version 9),
+ *   safeguards (true),
  *   restoring, and the fields of holds.h, last_range.h and majority.h
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
@@ -404,10 +404,7 @@ cJSON *placement_status_json(const struct placement_status *status) {
     json_add_u64(object, "policy_bytes_max", status->policy_bytes_max);
     json_add_bool(object, "restoring", status->restoring);
     add_role(status, object);
-    if (feature_is_on(FEATURE_SAFEGUARDS, status->range_version))
-        json_add_bool(object, "safeguards", status->safeguards);
-    else
-        json_add_null(object, "safeguards");
+    json_add_bool(object, "safeguards", true);
     placement_last_range_add_json(status, object);
     const struct placement_holds holds = placement_status_holds(status);
     placement_holds_add_json(&holds, object);

@@ -329,7 +329,6 @@ static void weigh_amount(const struct setting_row *setting, struct placement_tex
     } protections[] = {
         {"retention", "older versions may be deleted for good", true},
         {"request-window", "a late retry may be applied twice", true},
-        {SETTING_SAFEGUARDS, "raw changes to ledgers and to a live primary are no longer refused"},
     };
     for (size_t i = 0; i < sizeof(protections) / sizeof(protections[0]); i++) {
         if (strcmp(setting->name, protections[i].name) != 0 || !is_lowered(setting, value))

@@ -276,7 +276,6 @@ struct placement_node_status *placement_status_begin(struct placement_driver *dr
     struct placement_settings settings;
     placement_settings_read(&state->options, &driver->config.settings, &settings);
     status.spread_leases = settings.values.spread_leases;
-    status.safeguards = settings.values.safeguards;
     status.holds = state->history.holds;
     status.hold_count = state->history.hold_count;
     /* Only a member that serves knows how far its clock is to be believed. */

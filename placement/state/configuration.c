@@ -123,6 +123,7 @@ static enum status merge_options(struct placement_configuration *merged,
     if (!status && (!merged->follows || placement_history_restoring(&state->history)))
         status = add_options(&merged->options, lost);
     if (!status && merged->follows) status = follow_settings(&merged->options, lost);
+    /* Nothing reads this setting, but members of every release must reach the same state. */
     if (!status && merged->follows && feature_is_on(FEATURE_SAFEGUARDS, state->range_version)) {
         const struct slice key = SLICE_LITERAL(SETTING_SAFEGUARDS);
         status = placement_options_set(&merged->options, key, placement_options_get(lost, key));

@@ -47,6 +47,20 @@ void placement_settings_list(const struct placement_option_set *options, struct 
     }
 }
 
+static bool is_always_on(const struct setting_row *setting) {
+    return setting->kind == SETTING_SWITCH && setting->minimum > 0;
+}
+
+struct slice placement_settings_stored(const struct placement_option_set *options,
+                                       struct slice key) {
+    const struct setting_row *setting = setting_named(key);
+    const struct slice value = placement_options_get(options, key);
+    uint64_t number;
+    const bool is_void =
+        setting && is_always_on(setting) && !setting_parse(setting, value, &number);
+    return is_void ? SLICE_EMPTY : value;
+}
+
 /* ---- for people ---- */
 
 static void say_time(uint64_t ms, struct buf *text) {
@@ -67,7 +81,7 @@ void placement_settings_say(const struct setting_row *setting, struct buf *text)
         [SETTING_SCHEDULERS] = "all, none, or names of schedulers, comma-separated",
         [SETTING_SWITCH] = "on or off",
     };
-    buf_printf(text, "%s", forms[setting->kind]);
+    buf_printf(text, "%s", is_always_on(setting) ? "on" : forms[setting->kind]);
     if (setting->kind == SETTING_COUNT)
         buf_printf(text, " from %" PRIu64 " to %" PRIu64, setting->minimum, setting->maximum);
     if (setting->kind == SETTING_BYTES)
@@ -99,6 +113,11 @@ enum status placement_settings_check(struct slice key, struct slice value, struc
     bool good = setting->kind == SETTING_SCHEDULERS ? placement_parse_schedulers(value, &paused)
                                                     : setting_parse(setting, value, &number);
     if ((good && value.len <= PLACEMENT_SETTING_BYTES_MAX) || !value.len) return STATUS_OK;
+    if (strcmp(setting->name, SETTING_SAFEGUARDS) == 0) {
+        buf_printf(text, "the safeguards are always on. To pass one, give that call its own flag, "
+                         "which its refusal names, such as --may-damage-ledgers");
+        return STATUS_INVALID;
+    }
     buf_printf(text, "%s must be ", setting->name);
     placement_settings_say(setting, text);
     if (setting->kind == SETTING_DURATION || setting->kind == SETTING_LIFETIME) {

@@ -25,6 +25,10 @@ void placement_settings_read(const struct placement_option_set *options,
 struct slice placement_settings_chosen_size(const struct placement_option_set *options);
 /* The same for ranges whose keys commit together. */
 struct slice placement_settings_cohesive_size(const struct placement_option_set *options);
+/* The value that a person has set, or empty. The "off" that an older release has stored for a
+ * switch that is always on counts as not set. Borrows from the options. */
+struct slice placement_settings_stored(const struct placement_option_set *options,
+                                       struct slice key);
 /* Appends those that are set and for nodes. */
 void placement_settings_list(const struct placement_option_set *options, struct buf *list);
 /* Whether the setting may have the value; empty always may. NOT_FOUND: there is no such setting;

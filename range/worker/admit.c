@@ -259,24 +259,19 @@ static bool check_journals(const struct admission *call, const struct txn_comman
     return false;
 }
 
-/* A node hears the settings before the cluster version, so one that has just started waits for
- * that. A group hears DENIED, upon which its members go alone; after INVALID, its router would form
- * no groups for a while. A question about a request id changes no row. */
+/* Before a command can carry consent, its router judges it, so a node that has just started waits
+ * for the cluster version. A group hears DENIED, upon which its members go alone; after INVALID,
+ * its router would form no groups for a while. */
 static bool check_safeguards(const struct admission *call, const struct txn_command *command) {
     const struct range_store *store = call->worker->store;
-    const struct txn_op *raw = txn_ops_lacking_consent(command->ops, command->op_count);
-    if (!raw || txn_is_status_probe(command)) return true;
+    const struct txn_op *raw = txn_safeguards_refused_op(command);
+    if (!raw) return true;
     if (atomic_load(&store->version) == CLUSTER_VERSION_UNKNOWN &&
         !check_feature(call, FEATURE_SAFEGUARDS))
         return false;
-    if (!range_store_has(store, FEATURE_SAFEGUARDS) || !store->settings.safeguards) return true;
+    if (!range_store_has(store, FEATURE_SAFEGUARDS)) return true;
     struct buf text = {0};
-    buf_printf(&text,
-               "key %s belongs to a ledger, and the setting safeguards refuses raw changes to it; "
-               "leave out the keys that begin with " ACCESS_LEDGER_PREFIX ", or use the ledger's "
-               "own calls (\"ledger drop\" deletes one). To change the key all the same, use "
-               "Flotilla's shell with --may-damage-ledgers, or its API with may_damage_ledgers",
-               log_bytes(raw->key));
+    txn_safeguards_explain(&text, raw->key);
     bool is_group = command->part && txn_part_is_of_group(command->part);
     range_refuse_text(call->worker, call->client, call->request.call_id,
                       is_group ? RANGE_REPLY_DENIED : RANGE_REPLY_INVALID, slice_from_buf(&text));

@@ -3,8 +3,23 @@
 #include "txn/reserved/short_form.h"
 #include "txn/safeguards.h"
 
-/* A cluster without safeguards needs no consent, and cannot decode it. Nor is consent a part of
- * what was asked: with it or without, a repeat finds the record of its request id. */
+/* Nodes cannot decode consent before the cluster has the feature, so until then the router refuses
+ * raw changes in their place. */
+static enum router_code check_safeguards(struct router *router, const struct txn_command *command,
+                                         struct buf *error) {
+    if (router_has(router, FEATURE_SAFEGUARDS)) return ROUTER_OK;
+    const struct txn_op *raw = txn_safeguards_refused_op(command);
+    if (raw) {
+        txn_safeguards_explain(error, raw->key);
+        return ROUTER_INVALID;
+    }
+    if (router->cluster_version == CLUSTER_VERSION_UNKNOWN && txn_command_consents(command))
+        return router_check_feature(router, FEATURE_SAFEGUARDS, error);
+    return ROUTER_OK;
+}
+
+/* Consent is no part of what was asked: with it or without, a repeat finds the record of its
+ * request id. */
 static void restate_consent(struct router_call *call, struct txn_command *command) {
     const struct txn_command plain = txn_command_without_consent(*command, &call->arena);
     if (!router_has(call->router, FEATURE_SAFEGUARDS))
@@ -33,11 +48,10 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
         command = &widened;
     }
     struct buf error = {0};
-    enum feature feature = txn_ops_feature(command->ops, command->op_count);
-    if (router->cluster_version == CLUSTER_VERSION_UNKNOWN && txn_command_consents(command))
-        feature = FEATURE_SAFEGUARDS;
+    const enum feature feature = txn_ops_feature(command->ops, command->op_count);
     enum router_code code =
         txn_command_check(command, &error) == STATUS_OK ? ROUTER_OK : ROUTER_INVALID;
+    if (code == ROUTER_OK) code = check_safeguards(router, command, &error);
     if (code == ROUTER_OK && feature != FEATURE_PLAIN_WRITES)
         code = router_check_feature(router, feature, &error);
     /* A range would keep such a key for good. Only router/expiring/ can give it a lease. */

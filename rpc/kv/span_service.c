@@ -87,8 +87,7 @@ static void go_on(struct span_call *call) {
         return;
     }
     request.deadline_us = scans && call->answered_once ? call->last_scan_us : call->deadline_us;
-    if (call->deletion.check.state == ROUTER_SPAN_CHECK_SCANS)
-        request.deadline_us = deadline_of_check(call);
+    if (call->deletion.check.scans) request.deadline_us = deadline_of_check(call);
     request.is_admitted = call->answered_once;
     charge(call, router_span_delete_portion_bytes(&call->deletion));
     kv_access_submit(&call->caller, &request, on_reply, call);
@@ -100,15 +99,14 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
     struct span_call *call = ctx;
     charge(call, 0);
     struct router_span_check *check = &call->deletion.check;
-    const bool is_of_check = check->state != ROUTER_SPAN_CHECK_OVER;
+    const bool is_of_check = check->scans;
     call->has_written = call->deletion.portion.op_count > 0;
     const struct router_reply taken = router_span_delete_take(&call->deletion, reply);
     bool out_of_time =
         taken.code == ROUTER_TIMEOUT && call->answered_once && call->deletion.portion.op_count == 0;
     if (taken.code == ROUTER_OK) {
         call->answered_once = !is_of_check;
-        if (check->state == ROUTER_SPAN_CHECK_SCANS &&
-            rpc_loop_now_us(call->caller.backend->loop) >= call->last_check_us)
+        if (check->scans && rpc_loop_now_us(call->caller.backend->loop) >= call->last_check_us)
             router_span_check_done(check);
         go_on(call);
     } else if (call->deletion.portions > 0 || out_of_time) {

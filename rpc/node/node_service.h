@@ -57,7 +57,6 @@ struct rpc_node_facts {
     uint64_t placement_answered_us;       /* a heartbeat, on the loop's clock; 0: never */
     uint64_t disk_bytes, disk_free_bytes; /* 0: not known */
     bool disk_at_reserve;
-    bool safeguards;
     struct budget budget;
     struct storage_engine *engine; /* NULL: the node does not serve */
 };

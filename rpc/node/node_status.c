@@ -118,7 +118,7 @@ static void add_facts(const struct rpc_node *node, struct arena *arena,
     response->disk_bytes = facts.disk_bytes;
     response->disk_free_bytes = facts.disk_free_bytes;
     response->disk_at_reserve = facts.disk_at_reserve;
-    response->safeguards = facts.safeguards;
+    response->safeguards = true;
     response->budget = pack_budget(arena, &facts.budget);
 }
 
@@ -357,7 +357,6 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
             .other_protocol = slice_from_text(response->other_protocol),
             .disk_bytes = response->disk_bytes,
             .disk_at_reserve = response->disk_at_reserve,
-            .safeguards = response->safeguards,
             .disk_free_bytes = response->disk_free_bytes,
             .budget = read_budget(response->budget)};
         read_lists(&arena, response, &node);

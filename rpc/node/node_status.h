@@ -34,7 +34,6 @@ struct rpc_node_status {
     uint64_t placement_answered_ms;       /* ago; UINT64_MAX: never */
     uint64_t disk_bytes, disk_free_bytes; /* disk_bytes 0: not known */
     bool disk_at_reserve;
-    bool safeguards;    /* it enforces that setting */
     uint32_t lag_count; /* of the ranges that it leads */
     const struct range_lag *lags;
     uint32_t peer_count, replica_count; /* 0 when brief */

@@ -21,7 +21,6 @@ struct search {
     bool has_ended;
     bool lacks_node; /* one does not answer, or is of release 0.5.0 */
     bool is_cut_short;
-    bool has_ledger;
 };
 
 struct asked {
@@ -43,7 +42,6 @@ static void on_page(void *ctx, const struct rpc_status *status, struct slice byt
         search->found[search->count++] = *page->ledgers[i];
     }
     search->lacks_node |= !page;
-    search->has_ledger |= page && page->has_ledger;
     if (page && page->next.len > 0)
         ask(asked, slice_make(page->next.data, page->next.len));
     else
@@ -121,7 +119,7 @@ static uint64_t start_ts(const struct rpc_ledger_question *question, const struc
     return 0;
 }
 
-bool rpc_node_report_paused_ledgers(const struct rpc_ledger_question *question, cJSON *status,
+void rpc_node_report_paused_ledgers(const struct rpc_ledger_question *question, cJSON *status,
                                     struct buf *lines) {
     struct search search = {question->loop, rpc_loop_now_us(question->loop) + question->timeout_us};
     struct asked *nodes = ARENA_NEW_ARRAY(&search.arena, struct asked, question->node_count + 1);
@@ -147,5 +145,4 @@ bool rpc_node_report_paused_ledgers(const struct rpc_ledger_question *question, 
                    "within --timeout-ms, and the permission read on @ledger:\n");
     memory_free(search.found);
     arena_done(&search.arena);
-    return search.has_ledger;
 }

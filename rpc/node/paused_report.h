@@ -22,9 +22,8 @@ struct rpc_ledger_question {
     void (*abandoned)(void *ctx, const char *what, const char *advice);
 };
 
-/* Asks the nodes at once, completes `status`, and appends the same for people to `lines`.
- * Returns whether they have met any ledger, paused or not. */
-bool rpc_node_report_paused_ledgers(const struct rpc_ledger_question *question, cJSON *status,
+/* Asks the nodes at once, completes `status`, and appends the same for people to `lines`. */
+void rpc_node_report_paused_ledgers(const struct rpc_ledger_question *question, cJSON *status,
                                     struct buf *lines);
 
 #endif

@@ -59,7 +59,7 @@ def _repair(servers: Servers) -> None:
     call(servers, "transfer repaired kept ada=-1.00 bank=1.00")
     call(servers, "transfer repaired forged ada=-2.00 bank=2.00")
     call(servers, "update repaired ada --floor -3.00")
-    must(servers, "put", "@ledger:repaired/a:ada/available", 99999)
+    must(servers, "put", "@ledger:repaired/a:ada/available", 99999, "--may-damage-ledgers")
     call(servers, "go-back repaired --leave-out forged", "--to", sound,
          "--save", servers.path("saved"))
 

@@ -16,7 +16,9 @@ FREE_DEFAULTS = re.compile(
     # 3 cut a cluster with five replicas to three. A rule now takes the number in force.
     r"|admin rules set --replicas"
     # 0 lets the command choose: one range, and a limit that suits the length of the demo.
-    r"|placement --initial-ranges|demo --limit")
+    r"|placement --initial-ranges|demo --limit"
+    # The safeguards are always on.
+    r"|placement --safeguards")
 # From this release on, no new option may take over a key of shared configuration.
 FIRST_WITH_SHARED_KEYS = "301efeee"
 CONSENTS = re.compile(r"yes|(force|accept|allow|may|abandon|overwrite|replace|unsafe|trust).*")

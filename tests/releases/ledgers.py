@@ -121,7 +121,7 @@ def leave_open(servers: Servers) -> Line:
     wait_expired(servers, "expired")
     servers.admin("role", "grant", "clerk", "ledger", "@ledger:shop/")
     # An update that sets a ceiling leaves these terms if it stops after its first write.
-    must(servers, "put", "@ledger:shop/a:seller/", "EUR 2 open 0 counting")
+    must(servers, "put", "@ledger:shop/a:seller/", "EUR 2 open 0 counting", "--may-damage-ledgers")
     movements = _movements(servers)
     archive(servers, "ada")
     now = prove(servers, "shop")["version"]

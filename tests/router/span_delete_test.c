@@ -1,5 +1,6 @@
 /* The requests that delete a span, against a sorted table that stands for the cluster. */
 #include "router/span_delete.h"
+#include "txn/safeguards.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -237,24 +238,15 @@ Test(span_delete, gives_up_on_a_key_that_cannot_be_deleted) {
     cr_assert_eq(code, ROUTER_INVALID);
 }
 
-Test(span_delete, asks_about_a_ledger_before_it_deletes_anything) {
+Test(span_delete, refuses_a_ledger_before_it_deletes_anything) {
     has_ledger = true;
     begin(key_of(0), SLICE_EMPTY, 0);
     const struct router_reply only_deleted = {
         .as_of = now, .more = true, .resume = SLICE_LITERAL("@ledger:old/t")};
     cr_assert_eq(router_span_delete_take(&deletion, &only_deleted).code, ROUTER_OK);
     cr_assert(slice_equal(router_span_delete_next(&deletion).start, only_deleted.resume));
-    versions[7] = ++now;
-    cr_assert_eq(step(), ROUTER_OK);
-    const struct txn_command *probe = router_span_delete_next(&deletion).command;
-    cr_assert(probe->op_count == 1 && txn_ops_lacking_consent(probe->ops, 1));
-    struct router_reply reply = {.code = ROUTER_UNKNOWN};
-    cr_assert_eq(router_span_delete_take(&deletion, &reply).code, ROUTER_UNAVAILABLE);
-    reply.code = ROUTER_INVALID;
-    cr_assert_eq(router_span_delete_take(&deletion, &reply).code, ROUTER_INVALID);
-    const struct txn_outcome admitted = {.result = TXN_REFUSED_GUARD};
-    reply = (struct router_reply){.outcome = &admitted};
-    cr_assert_eq(router_span_delete_take(&deletion, &reply).code, ROUTER_OK);
-    finish();
-    cr_assert(keys_left() == 1 && versions[7] > 0);
+    for (unsigned attempt = 0; attempt < 2; attempt++)
+        cr_assert_eq(step(), ROUTER_INVALID);
+    cr_assert(strstr(buf_text(&deletion.check.refusal), "@ledger:shop/d:ada"));
+    cr_assert_eq(keys_left(), KEYS);
 }

@@ -72,7 +72,7 @@ class Continued:
                 stack.callback(lambda process=process: process.running() and process.kill())
             backup.wait_restorable(agent.launch())
             standby.wait_moment(follower.launch())
-            standby.promote()
+            standby.promote("--replace-primary")
             manifests = set(os.listdir(f"{backup.url}/manifest"))
             assert agent.wait(PATIENCE_S) == 1, agent.tail()
             assert agent.launch().wait(PATIENCE_S) == 1, agent.tail()

@@ -42,7 +42,7 @@ struct txn_op {
     /* ledger/ has made it, so it needs the permission `ledger` in place of `write`. No client can
      * set this. Since cluster version 8. */
     bool is_bookkeeping;
-    /* It passes the setting `safeguards` (txn/safeguards.h). Since cluster version 9. */
+    /* It passes the safeguards (txn/safeguards.h). Since cluster version 9. */
     bool may_damage_ledgers;
     /* DELETE: the sender's guards make sure that the key has a value. A command of one range then
      * writes the deletion without a read. Since cluster version 10. */

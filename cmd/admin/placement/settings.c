@@ -6,7 +6,6 @@
 #include "cmd/admin/placement/layout.h"
 #include "cmd/admin/placement/session.h"
 #include "cmd/admin/replacement.h"
-#include "cmd/admin/safeguards.h"
 #include "cmd/commands.h"
 #include "placement/report/amend.h"
 #include "placement/state/fingerprint.h"
@@ -162,6 +161,13 @@ static int assign(struct admin_session *session, const struct assignment *assign
                              "only the lists `levels` and `paused` have parts: leave --keep out");
         return CMD_USAGE;
     }
+    /* A member of an older release would turn them off. */
+    if (slice_equal(assignment->key, SLICE_LITERAL(SETTING_SAFEGUARDS)) &&
+        placement_settings_check(assignment->key, slice_from_buf(&assignment->value),
+                                 &asker->text) != STATUS_OK) {
+        common_complain(asker->command, &asker->text);
+        return CMD_USAGE;
+    }
     const struct admin_replacer replacer = {amends_pauses ? prepare_pauses : prepare_setting,
                                             assignment, options->replacing, options->shared.json};
     const int exit_code = admin_replace(asker, &replacer);
@@ -169,9 +175,6 @@ static int assign(struct admin_session *session, const struct assignment *assign
     if (amends_pauses) return get_settings(session);
     admin_session_print(session);
     if (is_levels && !options->shared.json) admin_note_locations(asker, NULL);
-    if (slice_equal(assignment->key, SLICE_LITERAL(SETTING_SAFEGUARDS)))
-        admin_await_safeguards(
-            asker, slice_equal(slice_from_buf(&assignment->value), SLICE_LITERAL("on")));
     return CMD_OK;
 }
 

@@ -228,7 +228,7 @@ withBooks("bad arguments move nothing", async ({ books, amounts }) => {
 withBooks("damage is final", async ({ db, books, connect }) => {
   const legs = move("ada", "bob", 1);
   const errorOf = async (ledger) => (await ledger.batch([{ id: "x", legs }]))[0].error;
-  await db.put(`@ledger:${books.name}/a:bob/`, "raw");
+  await db.put(`@ledger:${books.name}/a:bob/`, "raw", { mayDamageLedgers: true });
   await assert.rejects(books.transfer("x", legs), Damaged);
   assert.ok(await errorOf(books) instanceof Damaged);
   // After a lost answer, the client cannot know that the first attempt met the damage too.

@@ -45,7 +45,8 @@ class StoppedStandby(Sites):
         good = damaged.read_bytes()
         damaged.chmod(0o600)
         damaged.write_bytes(good[:-20] + bytes(20))
-        self.assertIn("keep it", self.refused("promote", self.second, "--from", self.backup.url))
+        self.assertIn("keep it", self.refused("promote", self.second, "--from", self.backup.url,
+                                              "--replace-primary"))
         self.backup.wait_restorable(self.agent, int(self.transfer(self.primary, "T-2")["version"]))
         damaged.write_bytes(good)
         self.follower.launch()
@@ -171,7 +172,7 @@ class WayBack(Pair):
         self.check_refuses(third, "standby follow")
         standby = standbys.Standby(third, self.backup)
         standby.wait_moment(self.start(standby.follower()), self.mark())
-        standby.promote()
+        standby.promote("--replace-primary")
         third.placement.kill()
         third.placement.start()
         self.transfer(third, "T-1")

@@ -30,14 +30,10 @@ class Pair(Sites):
         wait_until("the router asks again", lambda: ask().reached > kept, PATIENCE_S)
         return ask()
 
-    def guard(self):
-        self.primary.admin("settings", "set", "safeguards", "on")
-        self.catch_up()
-
 
 class Drills(Pair):
     def test_a_drill_catches_up_and_only_reads_the_backup(self):
-        self.guard()
+        self.catch_up()
         self.follower.kill()
         self.backup.wait_restorable(self.agent, int(self.transfer(self.primary, "T-1")["version"]))
         self.agent.kill()
@@ -73,14 +69,14 @@ class Consent(Pair):
         self.catch_up()
 
     def test_a_primary_that_has_just_stopped_needs_none(self):
-        self.guard()
+        self.catch_up()
         self.check_needs_consent()
         self.agent.kill()
         self.assertFalse(self.standby.promote()["drill"])
         self.assertIn("real promotion", self.refused("promote", self.second, "--drill"))
 
     def test_a_switch_stands_for_it_until_that_is_cancelled(self):
-        self.guard()
+        self.catch_up()
         standbys.switch(self.primary, self.backup)
         self.standby_command("switch", self.primary, "--cancel", "--force")
         self.catch_up()
@@ -95,8 +91,7 @@ class Reopenings(Pair):
         self.check_refuses(self.primary, "its standby, cluster")
 
     def test_a_reopening_overrides_only_the_promotion_before_it(self):
-        self.assertIn("will close it",
-                      self.standby_command("promote", self.second, "--from", self.backup.url))
+        self.standby.promote("--replace-primary")
         self.check_agent_closes(self.agent)
         self.assertIn("will not close",
                       self.standby_command("switch", self.primary, "--cancel", "--force"))
@@ -104,7 +99,6 @@ class Reopenings(Pair):
         self.assertIn("was reopened", self.agent.tail(1))
         self.assertIn("was reopened",
                       self.refused("switch", self.primary, "--from", self.backup.url))
-        self.primary.admin("settings", "set", "safeguards", "on")
         later = Backup(self.primary.path("later"))
         agent = self.start(later.agent(self.primary, "--continuous", "--interval", "100ms"))
         later.wait_restorable(agent)

@@ -81,7 +81,7 @@ class Refusals(Sites):
         self.follower = frozen
         self.catch_up()
         spare.launch()
-        self.standby.promote()
+        self.standby.promote("--replace-primary")
         self.assertEqual([frozen.wait(PATIENCE_S), spare.wait(PATIENCE_S)], [0, 0])
 
     def test_a_follower_without_the_target_gives_way(self):
@@ -183,7 +183,8 @@ class Refusals(Sites):
         self.assertIn(damaged.name, self.standby.state()["stopped"])
         self.assertFalse(self.second.status()["healthy"])
         self.assertEqual(self.must(self.second, "get", "a").strip(), "99")
-        self.assertIn("--force", self.refused("promote", self.second, "--from", self.backup.url))
+        self.assertIn("--force", self.refused("promote", self.second, "--from", self.backup.url,
+                                              "--replace-primary"))
         self.assertIn(damaged.name, self.standby.state()["stopped"])
         self.force()
         self.assertTrue(self.transfer(self.second, "T-1")["replayed"])
@@ -233,7 +234,7 @@ class TakingOver(Sites):
     def test_a_promotion_closes_the_backup_to_agents(self):
         self.transfer(self.primary, "T-1")
         self.catch_up()
-        self.assertFalse(self.standby.promote()["planned"])
+        self.assertFalse(self.standby.promote("--replace-primary")["planned"])
         for _ in range(2):
             self.assertEqual(self.agent.wait(PATIENCE_S), 1)
             self.assertIn("promotion of a standby has closed", self.agent.tail(1))

@@ -108,7 +108,7 @@ class Bindings(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.c = cls.enterClassContext(
-            cluster.Cluster(nodes=1, ranges=1, placement_options=["--safeguards"]))
+            cluster.Cluster(nodes=1, ranges=1))
         cls.directory = pathlib.Path(cls.c.directory)
         cls.slow_address = cls.enterClassContext(slow_server(cls.c.directory))
         cls.busy_address = cls.enterClassContext(busy_leader(cls.c.directory))

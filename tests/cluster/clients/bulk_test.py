@@ -37,7 +37,6 @@ class Loading(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.c = cls.enterClassContext(Cluster(nodes=1, split_keys="file/01500,python/01500"))
-        cls.c.admin("settings", "set", "safeguards", "on")
         cls.db = cls.enterClassContext(flotilla.Client(cls.c.router_address, timeout=60))
 
     def stored(self, prefix: str) -> dict[str, str]:

@@ -49,7 +49,7 @@ def setUpModule():
 
 
 def small_cluster(secure=False):
-    return Cluster(nodes=1, split_keys="m", secure=secure, placement_options=["--safeguards"])
+    return Cluster(nodes=1, split_keys="m", secure=secure)
 
 
 def address(c, way):

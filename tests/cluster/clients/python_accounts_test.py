@@ -270,7 +270,7 @@ class Served(Case):
                 self.assertEqual(kind.__dictoffset__, 0, kind)
 
     def test_damage_is_a_final_error(self) -> None:
-        self.db.put(f"@ledger:{self.shop.name}/a:ada/", "scribbled")
+        self.db.put(f"@ledger:{self.shop.name}/a:ada/", "scribbled", may_damage_ledgers=True)
         self.error(flotilla.Damaged, self.shop.account, "ada")
         self.error(flotilla.Damaged, self.shop.transfer, "order", CENT)
 

@@ -220,7 +220,8 @@ class Commands(unittest.TestCase):
         self.assertIn("c1 was done before", self.flotilla(*freeze)[1])
 
     def test_a_raw_write_shows_in_the_statement_and_the_check(self) -> None:
-        self.flotilla("put", f"@ledger:{self.name}/a:ada/available", "99999")
+        self.flotilla("put", f"@ledger:{self.name}/a:ada/available", "99999",
+                      "--may-damage-ledgers")
         self.assertIn("999.99", self.ledger("account", "ada"))
         self.assertIn("not exact", self.ledger("entries", "ada", code=1))
         self.ledger("check", code=1)
@@ -284,7 +285,7 @@ class Commands(unittest.TestCase):
         self.assertEqual(self.amounts("ada", "--at", paid), ("4900", "3000", "1900"))
         future = str(self.funded + 3_600_000 * MILLISECOND)
         self.assertIn("has only reached", self.ledger("entries", "ada", "--until", future, code=1))
-        self.flotilla("put", f"@ledger:{self.name}/a:ada/available", "7")
+        self.flotilla("put", f"@ledger:{self.name}/a:ada/available", "7", "--may-damage-ledgers")
         self.assertIn("ledger check", self.ledger("entries", "ada", "--until", "now", code=1))
 
     def test_archived_entries_become_the_opening_balance(self) -> None:
@@ -381,7 +382,7 @@ class Commands(unittest.TestCase):
         for words in reports:
             self.assertIn("importing", self.ledger(*words, "now", code=1))
         self.ledger("seal", "old")
-        self.flotilla("put", f"@ledger:{self.name}/a:ada/available", "7")
+        self.flotilla("put", f"@ledger:{self.name}/a:ada/available", "7", "--may-damage-ledgers")
         self.assertIn("ledger check", self.ledger("trial-balance", code=1))
 
     def test_reports_add_up_and_sort_all_their_pages(self) -> None:

@@ -146,11 +146,11 @@ class Copies(unittest.TestCase):
         fill(shop)  # the router learns these terms, and will guess them
         before = movements(shop, "ada")
         file = self.export(prefix.decode(), self.target)
-        self.copy.delete_span(prefix)
+        self.copy.delete_span(prefix, may_damage_ledgers=True)
         command(self.target, "import", file)
 
-        self.copy.put(prefix, self.marker_while_copied("half"))
-        self.copy.delete_span(prefix + b"t:")
+        self.copy.put(prefix, self.marker_while_copied("half"), may_damage_ledgers=True)
+        self.copy.delete_span(prefix + b"t:", may_damage_ledgers=True)
         calls: list[Callable[..., Any]] = [
             partial(shop.transfer, "fund", {"world": -10**5, "ada": 10**5}),
             partial(shop.open, "cy", "EUR"), partial(shop.void, "open"),
@@ -196,7 +196,7 @@ class Copies(unittest.TestCase):
         self.assertIn("only a part of a ledger", restore("--prefix", "@ledger:part/a:")[2])
         self.assertEqual(list(self.copy.scan(prefix)), [])
         self.assertEqual(restore("--prefix", prefix.decode())[0], 0)
-        self.copy.delete_span(prefix + b"a:")
+        self.copy.delete_span(prefix + b"a:", may_damage_ledgers=True)
         self.assertEqual(restore("--prefix", "@ledger:part/a:")[0], 0)
         prove(self.target, "part")
 
@@ -204,11 +204,12 @@ class Copies(unittest.TestCase):
         restore, prefix = self.restorer("live"), prefix_of("live")
         self.assertEqual(restore("--prefix", prefix.decode())[0], 0)
         for span, mode in ("@ledger:live/", "--missing-only"), ("@ledger:li", "--overwrite"):
-            self.copy.delete_span(prefix + b"d:")
+            self.copy.delete_span(prefix + b"d:", may_damage_ledgers=True)
             self.assertEqual(restore("--prefix", span, mode)[0], 0)
             row = next(iter(self.copy.scan(prefix + b"d:")))
             self.assertIsNotNone(self.copy.get(prefix, at=row.version))
-        self.copy.put(prefix, "restore")  # as a stopped copy of 0.5.0 leaves it
+        # As a stopped copy of 0.5.0 leaves it.
+        self.copy.put(prefix, "restore", may_damage_ledgers=True)
         self.assertEqual(restore("--prefix", prefix.decode(), "--missing-only")[0], 0)
         self.expect_same_books(self.db.ledger("live"), self.copy.ledger("live"))
 

@@ -219,7 +219,7 @@ class Damage(unittest.IsolatedAsyncioTestCase):
         for harm in harms:
             await self.db.write(*(flotilla.delete(prefix + key) if value is None
                                   else flotilla.put(prefix + key, value)
-                                  for key, value in harm(rows).items()))
+                                  for key, value in harm(rows).items()), may_damage_ledgers=True)
 
     def run_check(self, *arguments: object) -> tuple[int, str, str]:
         return cluster.run(["ledger", "check", *arguments, "--router", self.servers.router_address])
@@ -260,7 +260,7 @@ class Damage(unittest.IsolatedAsyncioTestCase):
         await self.make("past")
         before = prove(self.servers, "past")["version"]
         for key in b"\x1b[2J", b"x":
-            await self.db.put(prefix_of("past") + key, "")
+            await self.db.put(prefix_of("past") + key, "", may_damage_ledgers=True)
         prove(self.servers, "past", "--at", before)
         code, out, _ = self.run_check("past", "--limit", 1)
         self.assertEqual((code, out.count("foreign_key")), (1, 1))

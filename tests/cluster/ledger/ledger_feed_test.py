@@ -60,15 +60,15 @@ class LedgerFeed(unittest.TestCase):
         name = b"%016xffff" % (2**64 - 1 - self.db.put("tick", "").version)
         self.book("sample")
         sample = next(iter(self.db.scan(prefix=journal.replace(b"older", b"sample"))))
-        self.db.put(journal + b"f" * 20, name)
-        self.db.put(journal + name, b"imported " + sample.value)
+        self.db.put(journal + b"f" * 20, name, may_damage_ledgers=True)
+        self.db.put(journal + name, b"imported " + sample.value, may_damage_ledgers=True)
         self.assertEqual(self.fed("older"), {"restored_entry": 1})
 
     def test_a_ledger_that_is_deleted_and_copied_back_is_not_new(self) -> None:
         copy = self.servers.path("copy.jsonl")
         self.book("lost")
         command(self.servers, "export", "--prefix", "@ledger:lost/", "--to", copy)
-        command(self.servers, "delete-span", "--prefix", "@ledger:lost/")
+        command(self.servers, "delete-span", "--prefix", "@ledger:lost/", "--may-damage-ledgers")
         self.fed("lost")
         command(self.servers, "import", copy)
         self.expect_booked(self.fed("lost"), 0, 3)
@@ -95,7 +95,7 @@ class LedgerFeed(unittest.TestCase):
 
     def test_a_raw_write_of_a_balance_has_no_type(self) -> None:
         self.book("forged")
-        self.db.put("@ledger:forged/a:ada/available", "999")
+        self.db.put("@ledger:forged/a:ada/available", "999", may_damage_ledgers=True)
         self.assertEqual(self.fed("forged"), {"@ledger:forged/a:ada/available": 1})
 
 

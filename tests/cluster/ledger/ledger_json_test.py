@@ -71,8 +71,8 @@ def fill(c):
                      lambda: shop.post("no-legs", of="nothing"),
                      lambda: shop.transfer("guarded", CENT, also=[flotilla.if_absent("taken")])):
             unittest.TestCase().assertRaises(flotilla.Declined, call)
-        db.put(f"@ledger:shop/t:{hash_of('damaged')}/", b"\xff")
-        db.put(b"@ledger:shop/a:\xff/", "EUR 2 open 0 none")
+        db.put(f"@ledger:shop/t:{hash_of('damaged')}/", b"\xff", may_damage_ledgers=True)
+        db.put(b"@ledger:shop/a:\xff/", "EUR 2 open 0 none", may_damage_ledgers=True)
     history = pathlib.Path(c.path("history.csv"))  # its version is below 2^53
     history.write_text("id,date,from,to,amount\nof-1971,1971-01-10,older,old,1.00\n")
     shell(c, "import", history, "--currency", "EUR", "--outside", "older", "--seal")

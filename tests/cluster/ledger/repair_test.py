@@ -48,10 +48,12 @@ class Repairs(unittest.TestCase):
         assert row
         marker = self.db.get(prefix, at=row.version)
         assert marker
-        self.db.write(flotilla.put(prefix, marker.value), flotilla.delete(prefix + key))
+        self.db.write(flotilla.put(prefix, marker.value), flotilla.delete(prefix + key),
+                      may_damage_ledgers=True)
 
     def test_the_status_finds_a_pause_among_many_ledgers(self) -> None:
-        self.db.write(*(flotilla.put(f"@ledger:tenant-{n}/d:ada", "") for n in range(300)))
+        self.db.write(*(flotilla.put(f"@ledger:tenant-{n}/d:ada", "") for n in range(300)),
+                      may_damage_ledgers=True)
         shop = self.filled("zoo")
         self.assertIn("no ledger zo", self.ledger("pause", "zo", code=1))
         self.ledger("pause", "zoo")
@@ -86,10 +88,10 @@ class Repairs(unittest.TestCase):
     def test_an_import_of_damaged_ledgers_goes_on_between_their_openings(self) -> None:
         for name in "hurt-a", "hurt-b":
             self.filled(name)
-        self.db.put("@ledger:hurt-a/a:ada/available", "7")
+        self.db.put("@ledger:hurt-a/a:ada/available", "7", may_damage_ledgers=True)
         file = self.servers.path("hurt.jsonl")
         command(self.servers, "export", "--prefix", "@ledger:hurt", "--to", file)
-        self.db.delete_span("@ledger:hurt")
+        self.db.delete_span("@ledger:hurt", may_damage_ledgers=True)
         command(self.servers, "import", file, "--accept-damage")
         self.stop_halfway("hurt-b", b"d:ada")
         self.assertIn("hurt-a is damaged", command(self.servers, "import", file, "--accept-damage"))
@@ -101,7 +103,7 @@ class Repairs(unittest.TestCase):
         also = [flotilla.add("sold", 1)]
         fare = shop.post("fare", "open", also=also)
         before = movements(shop, "ada")
-        self.db.put("@ledger:back/a:ada/available", "7777777")
+        self.db.put("@ledger:back/a:ada/available", "7777777", may_damage_ledgers=True)
         shop.transfer("theft", {"ada": -10**6, "world": 10**6})
         go_back = ["go-back", "back", "--save", folder, "--leave-out", "theft"]
         self.assertIn("theft is left out", self.ledger(*go_back, "--to", sound_at))
@@ -137,10 +139,10 @@ class Repairs(unittest.TestCase):
 
         before = movements(shop, "ada")
         for mode in "--overwrite", "--missing-only":
-            self.db.delete_span("@ledger:old/a:")
+            self.db.delete_span("@ledger:old/a:", may_damage_ledgers=True)
             self.job(*restore, mode, "--at", moment)
             self.assertEqual(movements(shop, "ada"), before)
-        self.db.delete_span("@ledger:old/t:")
+        self.db.delete_span("@ledger:old/t:", may_damage_ledgers=True)
         self.assertIn(": spent.", self.job(*restore, "--overwrite", "--at", moment, code=1))
         self.job(*restore[:-1], "@ledger:", "--overwrite", "--leave-out", "spent", code=2)
         self.job(*restore, "--overwrite", "--at", moment, "--leave-out", "spent")
@@ -212,7 +214,7 @@ class Repairs(unittest.TestCase):
         router = "--router", self.servers.router_address, "--timeout-ms", "60000"
         self.assertIn("--wait-for-records",
                       cluster.run(["ledger", "redact", "gone", "ada", *router])[1])
-        self.db.delete_span("@ledger:gone/")
+        self.db.delete_span("@ledger:gone/", may_damage_ledgers=True)
         self.ledger("pause", "gone", "--deleted")
         self.assertIn("ledger drop", self.ledger("resume", "gone", code=1))
         self.job("backup", "run", "--to", backup)
@@ -252,7 +254,7 @@ class Repairs(unittest.TestCase):
     def test_declines_alone_are_no_sound_ledger(self) -> None:
         self.filled("emptied")
         self.db.write(*(flotilla.delete(row.key) for row in self.db.scan(prefix_of("emptied"))
-                        if hash_of("declined").encode() not in row.key))
+                        if hash_of("declined").encode() not in row.key), may_damage_ledgers=True)
         self.assertIn("no accounts", check(self.servers, "emptied")[0][0]["text"])
 
 
@@ -260,7 +262,6 @@ class Safeguards(unittest.TestCase):
     def test_the_copier_and_archives_need_no_consent(self) -> None:
         with cluster.Cluster(nodes=1, ranges=1) as servers, flotilla.Client(
                 servers.router_address, timeout=60) as db:
-            servers.admin("settings", "set", "safeguards", "on", "--timeout-ms", 60000)
             fill(db.ledger("shop"))
             before = movements(db.ledger("shop"), "ada")
             folder, file = pathlib.Path(servers.path("archive")), servers.path("shop.jsonl")

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""With the setting safeguards, no way in changes a ledger's rows without consent."""
+"""No way in changes a ledger's rows without consent."""
 
-# Takes about 30 s.
+# Takes about 20 s.
 
 import base64
 import http.client
@@ -20,7 +20,6 @@ from standbys import Standby
 add, put = flotilla.add, flotilla.put
 BALANCE = "@ledger:shop/a:ada/available"
 CONSENT = "--may-damage-ledgers"
-ADVICE = "flotilla admin settings set safeguards on"
 
 
 class Safeguards(unittest.TestCase):
@@ -32,7 +31,7 @@ class Safeguards(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.etcd = f"127.0.0.1:{cluster.free_port()}"
         cls.servers = cls.enterClassContext(cluster.Cluster(
-            nodes=1, split_keys="@,a", placement_options=["--safeguards"], secure=False,
+            nodes=1, split_keys="@,a", secure=False,
             router_options=["--etcd-listen", cls.etcd, "--etcd-delete-in-portions"]))
         cls.db = cls.enterClassContext(flotilla.Client(cls.servers.router_address, timeout=60))
         shop = cls.db.ledger("shop")
@@ -51,13 +50,6 @@ class Safeguards(unittest.TestCase):
     def refused(self, call: Any, *arguments: Any, **options: Any) -> None:
         with self.assertRaisesRegex(flotilla.Invalid, "safeguards.*may_damage_ledgers"):
             call(*arguments, **options)
-
-    def switch(self, value: str) -> None:
-        self.servers.admin("settings", "set", "safeguards", value, "--timeout-ms", 60000)
-
-    def switch_off(self) -> None:
-        self.addCleanup(self.switch, "on")
-        self.switch("off")
 
     def value(self, key: str) -> bytes | None:
         return next((row.value for row in self.db.scan(key)), None)
@@ -128,62 +120,33 @@ class Safeguards(unittest.TestCase):
             list(pool.map(write, range(200)))
         self.assertEqual((self.value("hot"), self.value("Hot")), (b"150", b"150"))
 
-    def test_commands_need_consent_or_warn(self) -> None:
+    def test_commands_need_consent(self) -> None:
         for said in self.run_raw_commands(2):
             self.assertIn(CONSENT, said)
         self.assertNotIn("warning", str(self.run_raw_commands(0, CONSENT)))
-        self.assertNotIn(ADVICE, str(self.servers.status()["notes"]))
-        self.switch_off()
-        self.servers.wait_status("it is healthy, with advice", lambda status: status["healthy"]
-                                 and ADVICE in str(status["notes"]))
-        for said in self.run_raw_commands(0):
-            self.assertIn(ADVICE, said)
         self.assertEqual(command(self.servers, "put", "@ledgers", "1"), "")
 
-    def test_a_refused_repeat_finds_its_outcome_with_consent(self) -> None:
-        steps = {"one": [add(self.key, 1)], "two": [add(self.key, 1), put("other", "1")]}
-        self.switch_off()
-        first = {name: self.db.write(*steps[name], request_id=name).version for name in steps}
-        self.switch("on")
-        self.refused(self.db.write, *steps["one"], request_id="one")
-        self.assertEqual(self.db.outcome("one", self.key).version, first["one"])
-        for name, version in first.items():
-            again = self.db.write(*steps[name], request_id=name, may_damage_ledgers=True)
-            self.assertEqual(again.version, version)
+    def test_a_refusal_uses_up_no_id_and_hides_no_outcome(self) -> None:
+        steps = add(self.key, 1), put("other", "1")
         for once in "request_id", "idempotency_key":
             options: dict[str, Any] = {once: "new"}
-            self.refused(self.db.write, *steps["two"], **options)
-            self.db.write(*steps["two"], may_damage_ledgers=True, **options)
-        self.assertEqual(self.value(self.key), b"4")
+            self.refused(self.db.write, *steps, **options)
+            self.db.write(*steps, may_damage_ledgers=True, **options)
+        first = self.db.write(steps[0], request_id="one", may_damage_ledgers=True).version
+        self.refused(self.db.write, steps[0], request_id="one")
+        self.assertEqual(self.db.outcome("one", self.key).version, first)
+        self.assertEqual(self.value(self.key), b"3")
 
-    def test_consent_is_no_part_of_the_steps_of_an_idempotency_key(self) -> None:
-        step = add(self.key, 1)
-        forms = [{"idempotency_key": "plain"}, {"idempotency_key": "scoped", "scope": self.key}]
-        self.switch_off()
-        first = [self.db.write(step, same_steps=True, **form).version for form in forms]
-        self.switch("on")
-        again = [self.db.write(step, same_steps=True, may_damage_ledgers=True, **form).version
-                 for form in forms]
-        self.assertEqual(again, first)
-
-    def test_older_holds_and_leases_end(self) -> None:
-        db, steps = self.db, [add(BALANCE, 1)]
-        self.switch_off()
-        hold = db.hold(add(self.key, 1), ttl=600, on_confirm=steps, on_release=steps).id
-        db.hold(add(self.key, 1), ttl=6, on_lapse=[put("@ledger:scratch/step", "1")])
-        db.hold(add(self.key, 1), ttl=6, on_lapse=[put("lapsed", "1")])
-        self.switch("on")
-        step = self.value("@ledger:scratch/step")  # a very slow test sees the lapse before this
+    def test_holds_and_leases_that_began_with_consent_end(self) -> None:
+        db = self.db
+        command(self.servers, "hold", "reserve", "2s", "--add", f"{self.key} 1", CONSENT)
         db.put("@ledger:scratch/leased", "1", ttl=1, may_damage_ledgers=True)
         with db.lease(600) as lease:
             db.put("@ledger:scratch/leased-too", "1", lease=lease.id, may_damage_ledgers=True)
-        self.refused(db.confirm, hold)
-        self.assertTrue(db.release(hold).steps_skipped)
         cluster.wait_until("all has ended", lambda: self.value(self.key) == b"0"
                            and not self.value("@ledger:scratch/leased"), 90, 0.2)
-        self.assertEqual((self.value("@ledger:scratch/step"), self.value("lapsed")), (step, b"1"))
 
-    def test_a_standby_follows_the_rows_and_the_setting(self) -> None:
+    def test_a_standby_follows_the_rows(self) -> None:
         backup = Backup(self.servers.path("backup"))
         agent = backup.agent(self.servers, "--continuous", "--interval", 500).launch()
         self.addCleanup(agent.kill)
@@ -197,23 +160,20 @@ class Safeguards(unittest.TestCase):
         standby.wait_moment(follower, self.db.put(self.key, "", may_damage_ledgers=True).version)
         command(other, "ledger", "check", "shop")
         command(other, "get", self.key)
-        self.switch_off()
-        # The backup of an idle cluster advances rarely.
-        other.wait_status("it is advised", lambda status: self.db.put("busy", "")
-                          and ADVICE in str(status["notes"]))
-        self.switch("on")
-        other.wait_status("it is on", lambda status: self.db.put("busy", "")
-                          and status["safeguards"])
 
-    def test_restarts_keep_the_setting(self) -> None:
+    def test_nothing_turns_them_off(self) -> None:
+        self.servers.admin("settings", "set", "safeguards", "on")
+        for words in (["admin", "settings", "set", "safeguards", "off", "--yes", "--placement",
+                       self.servers.placement_address],
+                      ["placement", "--no-safeguards", "--data-dir", self.servers.path("unused"),
+                       "--listen", f"127.0.0.1:{cluster.free_port()}"]):
+            code, _, error = cluster.run(words)
+            self.assertEqual((code, "always on" in error), (2, True), error)
+        self.servers.admin("settings", "set", "safeguards", "")
         self.servers.nodes[0].kill()
         self.servers.nodes[0].start()
         self.refused(self.db.delete, BALANCE)
-        self.switch_off()
-        self.servers.placement.stop()
-        self.servers.placement.start()
-        status = self.servers.wait_status("placement serves", lambda status: status["healthy"])
-        self.assertIs(status["safeguards"], False)
+        self.assertIs(self.servers.status()["safeguards"], True)
 
 
 if __name__ == "__main__":

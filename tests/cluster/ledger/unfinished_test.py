@@ -64,7 +64,6 @@ class Unfinished(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.servers = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1, secure=False))
-        cls.servers.admin("settings", "set", "safeguards", "on")
 
     def setUp(self) -> None:
         self.name = self.id().rpartition(".")[2][:64]

@@ -56,7 +56,7 @@ class Books(unittest.TestCase):
                        "--save", self.servers.path("saved"), *flags, code=code)
 
     def delete(self) -> None:
-        self.db.delete_span(prefix_of(self.name))
+        self.db.delete_span(prefix_of(self.name), may_damage_ledgers=True)
 
     def advised(self, refusal: str) -> int:
         found = re.search(r"too early: 1 later .* Choose version (\d+)", refusal)
@@ -95,7 +95,7 @@ class Vanished(Books):
         fill(self.db.ledger(f"{stem}-a"))
         self.begin(f"{stem}-b")
         self.delete()
-        self.db.delete_span(prefix_of(f"{stem}-a"))
+        self.db.delete_span(prefix_of(f"{stem}-a"), may_damage_ledgers=True)
 
     def expect_both_restored(self, stem: str, refusal: str) -> None:
         self.assertIn(f"ledger {stem}-b: That moment is too early", refusal)

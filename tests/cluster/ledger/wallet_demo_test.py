@@ -55,7 +55,7 @@ class Wallet(unittest.TestCase):
                              ["paid", "purchased", "refunded", "authorized", "captured"])
             self.assertEqual(shell("./cli.py transfer salary-1 bank ada 1000").returncode, 1)
             with flotilla.Client(servers.router_address) as db:
-                db.put(first_key_of("ada") + "available", "1")
+                db.put(first_key_of("ada") + "available", "1", may_damage_ledgers=True)
             self.assertEqual([kind for kind, _ in books.check(servers)[1]], ["failed_checks"])
 
 

@@ -277,7 +277,8 @@ class Incidents(unittest.TestCase):
             return sum(sample(node, "flotilla_ledgers_abandoned") for node in c.nodes)
 
         def write(*words):
-            code, _, error = run([*words, "--router", c.router_address, "--timeout-ms", 30000])
+            code, _, error = run([*words, "--may-damage-ledgers", "--router", c.router_address,
+                                  "--timeout-ms", 30000])
             assert code == 0, error
 
         def only_the_dead_one():

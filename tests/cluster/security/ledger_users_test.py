@@ -222,7 +222,7 @@ class Users(unittest.TestCase):
         fed.authorize("p", {"bank": -7, "a/b": 7})
         version = fed.post("q", of="p", legs={"bank": -5, "a/b": 5}, data="é").version
         self.assertRaises(flotilla.Declined, fed.transfer, "r", {"a/b": -6, "bank": 6})
-        self.db["root"].put("@ledger:fed/stray", "x")
+        self.db["root"].put("@ledger:fed/stray", "x", may_damage_ledgers=True)
         code, out, error = cluster.run(["feed", "run", "fed", "--ledger", "fed", "--scan", "--once",
                                         "--to", "-", "--placement", self.c.placement_address])
         self.assertEqual(code, 0, error)

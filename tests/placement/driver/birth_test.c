@@ -42,9 +42,9 @@ Test(placement_birth, the_backup_user_may_only_back_up_and_is_added_once) {
 Test(placement_birth, the_flag_leaves_an_existing_cluster_alone) {
     announce_founders(PLACEMENT_COMMAND_VERSION);
     group_give_birth(&group, 3);
-    driver->config.is_born_spread = driver->config.is_born_safeguarded = true;
+    driver->config.is_born_spread = true;
     group_run(&group, 100000);
-    cr_assert_not(nodes_hear_of_spreading() || group_status(&group).safeguards);
+    cr_assert_not(nodes_hear_of_spreading());
 }
 
 static bool last_range_stands_out(struct placement_load first, struct placement_load last) {

@@ -316,11 +316,11 @@ static enum status check(const char *key, const char *value) {
 /* What would not be understood is refused before it is replicated. */
 Test(placement_settings, say_what_they_may_be) {
     static const char *const good[][2] = {
-        {"replace-after", "90s"}, {"replace-after", ""},    {"moves", "9"},
-        {"merge-below", "20MiB"}, {"levels", "zone,host"},  {"paused", "hot,merge"},
-        {"paused", "all"},        {"paused", "none"},       {"retention", "0s"},
-        {"retention", "10m"},     {"retention", "876000h"}, {"request-window", "20m"},
-        {"request-window", "24h"}};
+        {"replace-after", "90s"},  {"replace-after", ""},    {"moves", "9"},
+        {"merge-below", "20MiB"},  {"levels", "zone,host"},  {"paused", "hot,merge"},
+        {"paused", "all"},         {"paused", "none"},       {"retention", "0s"},
+        {"retention", "10m"},      {"retention", "876000h"}, {"request-window", "20m"},
+        {"request-window", "24h"}, {"safeguards", "on"}};
     static const char *const bad[][2] = {{"replace-after", "90"},
                                          {"replace-after", "0s"},
                                          {"replace-after", "99999h"},
@@ -335,7 +335,8 @@ Test(placement_settings, say_what_they_may_be) {
                                          {"retention", "876001h"},
                                          {"request-window", "0s"},
                                          {"request-window", "1199s"},
-                                         {"request-window", "86401s"}};
+                                         {"request-window", "86401s"},
+                                         {"safeguards", "off"}};
     for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
         cr_expect_eq(check(good[i][0], good[i][1]), STATUS_OK, "%s %s", good[i][0], good[i][1]);
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)

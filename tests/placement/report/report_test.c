@@ -69,21 +69,6 @@ Test(placement_report, a_busy_last_range_gets_a_note_unless_leases_are_spread) {
     cr_assert(is_healthy() && health.notes.count == 0);
 }
 
-Test(placement_report, safeguards_are_advised_only_for_a_ledger_or_a_standby) {
-    parse(oldest_status);
-    cJSON_AddFalseToObject(json, "safeguards");
-    cr_assert(is_healthy() && health.notes.count == 0);
-    report.has_ledger = true;
-    placement_health_judge(&health, &report, 0);
-    cr_assert(health.healthy && health.notes.count == 1);
-    cr_assert(strstr(health.notes.items[0].advice, "settings set safeguards on"));
-    report.safeguards.known = false;
-    placement_health_judge(&health, &report, 0);
-    cr_assert_eq(health.notes.count, 0);
-    cJSON_AddItemToObject(json, "standby", cJSON_Parse("{\"lag_ms\":1}"));
-    cr_assert(is_healthy() && health.notes.count == 2);
-}
-
 /* Two nodes, with something in every field and list. */
 static void fill_nodes(struct placement_node_status *nodes) {
     nodes[0] = (struct placement_node_status){

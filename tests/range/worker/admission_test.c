@@ -418,16 +418,14 @@ Test(range_admission, a_transfer_is_answered_when_the_new_leader_is_heard) {
 Test(range_admission, safeguards_refuse_only_raw_changes_of_ledgers) {
     struct txn_op op = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("@ledger:shop/x")};
     const struct txn_command write = {.op_count = 1, .ops = &op};
-    struct txn_safeguards_probe probe;
     struct txn_status_probe status;
-    txn_safeguards_probe_init(&probe, SLICE_LITERAL("probe"), op.key);
     txn_status_probe_init(&status, SLICE_LITERAL("status"), op.key, false);
     solo_start();
-    solo_write(solo_command(write));
-    cr_assert_eq(solo_ask(solo_command(probe.command))->outcome.result, TXN_REFUSED_GUARD);
-    solo.store->settings.safeguards = true;
+    struct buf settings = {0};
+    settings_list_add(&settings, SLICE_LITERAL(SETTING_SAFEGUARDS), SLICE_LITERAL("off"));
+    range_store_set_settings(solo.store, slice_from_buf(&settings));
+    buf_done(&settings);
     expect_invalid(solo_command(write), "may_damage_ledgers");
-    expect_invalid(solo_command(probe.command), "may_damage_ledgers");
     expect_invalid(solo_lock("@ledger:shop/x"), "may_damage_ledgers");
     SOLO_EXPECT(solo_ask(solo_command(status.command)), RANGE_REPLY_OK);
     solo_write(solo_put("@ledger", "1"));
@@ -442,7 +440,7 @@ Test(range_admission, safeguards_refuse_only_raw_changes_of_ledgers) {
     solo_write(solo_put("@ledger:shop/x", "1"));
 }
 
-Test(range_admission, raw_changes_of_ledgers_wait_until_the_node_knows_the_settings) {
+Test(range_admission, raw_changes_of_ledgers_wait_until_the_node_knows_the_version) {
     solo_start();
     atomic_store(&solo.store->version, CLUSTER_VERSION_UNKNOWN);
     SOLO_EXPECT(solo_ask(solo_put("@ledger:shop/x", "1")), RANGE_REPLY_UNAVAILABLE);

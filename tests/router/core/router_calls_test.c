@@ -47,6 +47,18 @@ Test(router_calls, an_unanswered_change_is_unknown_and_anything_else_timed_out) 
     }
 }
 
+Test(router_calls, it_refuses_raw_changes_of_ledgers_until_nodes_can) {
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("@ledger:shop/x")};
+    const struct txn_command write = {.op_count = 1, .ops = &op};
+    const struct router_request request = {.op = ROUTER_WRITE, .command = &write};
+    router_set_cluster_version(wire.router, feature_version(FEATURE_SAFEGUARDS) - 1);
+    ENDED(wire_submit(request), INVALID, "may_damage_ledgers");
+    op.may_damage_ledgers = true;
+    struct result *result = wire_submit(request);
+    wire_ok(TAKE(1));
+    ENDED(result, OK, "");
+}
+
 Test(router_calls, a_change_without_time_is_not_sent) {
     for (enum router_op op = ROUTER_GET; op <= ROUTER_WATCH; op++) {
         wire_start();

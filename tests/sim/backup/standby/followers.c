@@ -82,6 +82,13 @@ static void take_defeat(struct follower *process) {
         process->job.retired = true;
 }
 
+/* The operator gives the flag that the refusal names. */
+static void consent(struct follower *process, const struct backup_standby_report *report) {
+    if (report->has_closed_backup)
+        sim_broken(process->job.site->sim, "a promotion completes", "it asks for consent too late");
+    process->all->config.replaces_primary = true;
+}
+
 static void judge_failed_promotion(struct follower *process,
                                    const struct backup_standby_report *report) {
     struct followers *all = process->all;
@@ -89,7 +96,9 @@ static void judge_failed_promotion(struct follower *process,
     const bool is_early = process->needs_switch && status == STATUS_NOT_FOUND;
     const bool cannot_switch = is_early && all->has_stopped;
     if (status == STATUS_LOCKED) take_defeat(process);
-    if (cannot_switch || (has_excuse(all, status) && (!is_early || !all->site->sim->hurting)))
+    if (report->primary != BACKUP_PRIMARY_UNSEEN)
+        consent(process, report);
+    else if (cannot_switch || (has_excuse(all, status) && (!is_early || !all->site->sim->hurting)))
         all->promotion = PROMOTION_FORCED;
     else if (!is_early && status != STATUS_LOCKED && !site_target_may_cause(status))
         sim_broken(all->site->sim, "a promotion completes", "%s", report->own.error);
