@@ -18,7 +18,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 RELEASE = "747247ff"
-LAST_RELEASE = "1651f303"
+LAST_RELEASE = "48799125"
 FLAKE8 = ["/usr/bin/python3", "-m", "flake8", "--max-line-length=100"]
 MYPY = ["/usr/bin/python3", "-m", "mypy", "--strict", "--allow-untyped-calls",
         "--follow-imports=silent"]

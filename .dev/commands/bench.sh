@@ -140,7 +140,7 @@ run_comparison() { # options...
 run_regressions() { # options...
     local previous
     need "$packages_build git lld $packages_scale"
-    previous=$(binary_of_release 1651f303) || exit 1
+    previous=$(binary_of_release 48799125) || exit 1
     build comparable configure_comparable cmd/flotilla
     FLOTILLA_BIN=$root/build/comparable/cmd/flotilla run_script compare \
         --previous "$previous" --systems flotilla --rows forms,wide,main,ycsb,own,etcd "$@"

@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 first_release=d9f6cc8c
-releases=(1651f303 301efeee 72be4605 3931f12e 019a49df 747247ff "$first_release")
+releases=(48799125 1651f303 301efeee 72be4605 3931f12e 019a49df 747247ff "$first_release")
 
 command_help() {
     cat <<TEXT

@@ -15,6 +15,7 @@ import etcd_api
 import http_port
 import ledgers
 import standbys
+import traces
 from backups import Backup
 from ledger_rows import prove
 from servers import Servers, address_for, has, lines_of
@@ -86,6 +87,14 @@ CARDS = """
 CARD_FEED = "feed run cards --to - --ledger cards --once"
 CARD_VIEWS = ("trial-balance?ledger=cards", "transfers?ledger=cards",
               "changes?ledger=cards&id=promo", "transfer?ledger=cards&id=stay")
+# Of cluster version 10. They follow CLIENTS and ADMIN.
+SPANS = """
+    count --prefix n; estimate --prefix n; split-keys a z --parts 2; current-version
+    write --put brief_1 --insert briefer_1 --ttl 1h; put brief 2 --ttl 1h --idempotency-key t
+    ledger open torn ada EUR; ledger pause torn --torn; ledger resume torn --accept-damage"""
+STEERING = """
+    node weight SPARE 2; rules set --prefix r/inner/ --keep --replicas 3
+    isolate --prefix r/inner/; rules get --timeout-ms 10000; unisolate --prefix r/inner/"""
 COPIES = """
     backup run --to BACKUP --keep-history; put fed/a 1; put fed/a 2; delete fed/a
     backup run --to BACKUP --keep-history; backup list --from BACKUP; backup verify --from BACKUP
@@ -101,7 +110,7 @@ VIEWS = ("overview", "nodes", "ranges", "keyspace", "load", "heat-map", "operato
 # Numbers of release d9f6cc8c that are strings, because JSON's readers would round them.
 STRINGS = ("json `admin status` .timestamp_next", "json `admin status` .timestamp_bound")
 # Whether these lists have members depends on the speed of the machine. names.py has their fields.
-FLEETING = re.compile(r"\.(busiest_clients|activities)\[\]")
+FLEETING = re.compile(r"\.(busiest_clients|activities|keys\.reads|keys\.writes)\[\]")
 TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number",
          float: "number", type(None): "null"}
 
@@ -249,7 +258,10 @@ class Observer:
             self.ledger()
         if cards.exist():
             self.card_ledger()
-        for line in lines_of(ADMIN):
+        if traces.exist():
+            for line in lines_of(SPANS):
+                self.command(line, "--json")
+        for line in lines_of(ADMIN) + (lines_of(STEERING) if traces.exist() else []):
             self.command(f"admin {line}", "--json")
 
     def metrics(self, role, text):

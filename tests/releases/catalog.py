@@ -4,7 +4,14 @@ import json
 import pathlib
 
 HERE = pathlib.Path(__file__).resolve().parent
-RELEASES = sorted(path.parent.name for path in HERE.glob("*/cluster.tar.xz"))
+# The oldest first.
+RELEASES = ["d9f6cc8c", "747247ff", "019a49df", "3931f12e", "72be4605", "301efeee", "1651f303",
+            "48799125"]
+
+
+def since(release):
+    """That release, and all later ones."""
+    return RELEASES[RELEASES.index(release):]
 
 
 def having(file):

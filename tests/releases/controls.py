@@ -1,11 +1,11 @@
 """What an operator has set with one binary, and another must honour: labels, placement rules,
-permissions that were taken back, and safeguards."""
+isolated prefixes, weights, permissions that were taken back, and safeguards."""
 
 from typing import Any
 
 import cluster
 from journals import includes
-from servers import Servers, lines_of
+from servers import Servers, has, lines_of
 
 ZONES = {1: "a", 2: "b", 3: "c"}  # by node
 RULES = lines_of("""
@@ -15,6 +15,10 @@ ACCESS = lines_of("""
     user add bob; role add auditor; role grant auditor read a/; role grant auditor read z/
     user grant bob auditor; user grant bob clerk; user revoke bob clerk
     role revoke auditor read z/""")
+# From cluster version 10.
+STEERING = lines_of("""
+    rules set --prefix s/inner/ --keep --leader-in zone=c; isolate --prefix r/
+    node weight 3 2; role grant auditor read ("t") --tuple""")
 
 
 def leave(servers: Servers) -> dict[str, Any]:
@@ -25,7 +29,7 @@ def leave(servers: Servers) -> dict[str, Any]:
         servers.must("put", f"{side}/ruled", side)
     for line in RULES:
         servers.admin("rules", "set", *line.split())
-    for line in ACCESS:
+    for line in ACCESS + (STEERING if has("admin", "isolate") else []):
         servers.admin(*line.split())
     return dict(servers.admin("rules", "get"))
 
@@ -46,6 +50,20 @@ def expect_access(servers: Servers) -> None:
     for command in ["get", "z/balance"], ["put", "a/balance", 0]:
         code, _, error = cluster.run([*command, *as_bob])
         assert code == 5, (command, error)
+
+
+def expect_steering(servers: Servers) -> None:
+    """After `expect_access` and `expect_rules`."""
+    as_bob = ["--router", servers.router_address, "--certs-dir", servers.certs("bob")]
+    for key, code in ('("t", 1)', 1), (r'("t\x00x")', 5):
+        assert cluster.run(["get", "--tuple", key, *as_bob])[0] == code, key
+
+    def is_met(status: dict[str, Any]) -> bool:
+        leaders = {each["start"]: each["leader_node"] for each in status["ranges"]}
+        return (leaders.get("s/inner/") == 3 and
+                [start for start, node in leaders.items() if node == 2] == ["r/"])
+    status = servers.wait_status("the inner rule and the isolation are met", is_met, 120)
+    assert {node["id"]: node["weight"] for node in status["nodes"]} == {1: None, 2: None, 3: 2}
 
 
 def expect_rules(servers: Servers, rules: dict[str, Any]) -> None:

@@ -25,6 +25,7 @@ import copies
 import half_copies
 import ledgers
 import timers
+import traces
 from servers import Servers, has
 from spreading import split_reserved
 from standbys import Standby
@@ -68,10 +69,10 @@ class Client:
         names += ["result"] if getattr(answer, "result", None) else []
         return {name: str(getattr(answer, name)) for name in names}
 
-    def rows(self):
+    def rows(self, end=b""):
         found, start = [], b""
         while True:
-            page = self.call("Scan", self.kv.ScanRequest(start=start).SerializeToString())
+            page = self.call("Scan", self.kv.ScanRequest(start=start, end=end).SerializeToString())
             found += [[row.key.hex(), row.value.hex(), row.version] for row in page.rows]
             if not page.more:
                 return found
@@ -83,10 +84,17 @@ class Client:
         return self.kv.WriteRequest(request_id=request_id, operations=operations)
 
 
-def run_transaction(servers, request_id):
-    subprocess.run([cluster.BIN, "txn", "--request-id", request_id, "--router",
-                    servers.router_address], input=TRANSACTION, text=True, timeout=60, check=True,
+def _transact(servers, *options):
+    subprocess.run([cluster.BIN, "txn", *options, "--router", servers.router_address],
+                   input=TRANSACTION, text=True, timeout=60, check=True,
                    env=cluster.environment(), stdout=subprocess.DEVNULL)
+
+
+def repeat_transactions(servers, contents):
+    for request_id in contents["transactions"]:
+        _transact(servers, "--request-id", request_id)
+    for options in contents.get("keyed_transactions", ()):
+        _transact(servers, *options)
 
 
 def wait_for_user(servers):
@@ -168,7 +176,7 @@ class Recorder:
     def __init__(self, servers):
         self.servers, self.client = servers, Client(servers)
         self.contents = {"secure": servers.secure, "requests": [], "transactions": [],
-                         "ledgers": {}}
+                         "keyed_transactions": [], "ledgers": {}}
 
     def send(self, message, user="root"):
         request = {"user": user, "method": type(message).__name__.removesuffix("Request"),
@@ -199,7 +207,7 @@ class Recorder:
         for user in ("root", "ada"):  # each has its own ids
             self.send(self.client.adding(f"shared {tag}".encode(), b"a/balance"), user)
         self.send(self.client.adding(f"ada {tag}".encode(), b"a/balance", b"z/balance"), "ada")
-        run_transaction(self.servers, f"transaction-{tag}")
+        _transact(self.servers, "--request-id", f"transaction-{tag}")
         self.contents["transactions"].append(f"transaction-{tag}")
         self.bench("counterparties", tag)
 
@@ -220,6 +228,32 @@ class Recorder:
             write.MergeFrom(self.client.kv.WriteRequest(
                 idempotency_key=f"scoped {name} {tag}".encode(), scope=b"z/total", **fields))
             self.send(write, user)
+
+    def repeat_with_other_steps(self, tag):
+        """A record without a fingerprint knows no steps, so it answers every repeat."""
+        for name, deltas in ("done", (5, 50)), ("refused", (5000, 5)):
+            for keys in (b"z/total",), (b"a/total", b"z/total"):
+                for scope in b"", b"z/total":
+                    for delta in deltas:
+                        write = self.client.adding(b"", *keys, delta=delta)
+                        write.idempotency_key = f"changed {name} {len(keys)} {tag}".encode()
+                        write.scope = scope
+                        self.send(write)
+
+    def write_expiring_keys(self, tag):
+        """A repeat must not depend on the shared lease that a key has got."""
+        kv, key, ttl_ms = self.client.kv, f"/expiring/{tag}".encode(), timers.REPEATED_TTL_MS
+        put = kv.Operation(key=b"a" + key, put=b"alive", ttl_ms=ttl_ms)
+        insert = kv.Operation(key=b"z" + key, insert=b"alive", ttl_ms=ttl_ms)
+        self.send(kv.WriteRequest(request_id=b"lone" + key, operations=[put], fallback_lease=7))
+        self.send(kv.WriteRequest(request_id=b"across" + key, operations=[put, insert]))
+        self.send(kv.WriteRequest(idempotency_key=key, same_steps=True, operations=[put]))
+
+    def transact_under_keys(self, tag):
+        for scope in [], ["--scope", "z/balance"]:
+            options = ["--idempotency-key", f"transaction-{tag}", *scope]
+            _transact(self.servers, *options)
+            self.contents["keyed_transactions"].append(options)
 
     def add_user(self):
         servers = self.servers
@@ -260,6 +294,10 @@ class Recorder:
                 split_reserved(self.servers, {"early": 1, "late": 2}[tag])
             if has("write", "--scope"):
                 self.write_under_scoped_keys(tag)
+                self.repeat_with_other_steps(tag)
+            if has("write", "--ttl"):
+                self.write_expiring_keys(tag)
+                self.transact_under_keys(tag)
             if tag == "early":
                 midway()
                 self.servers.crash()
@@ -286,6 +324,7 @@ class Recorder:
         contents["timers"] = timers.leave_open(servers)
         if ledgers.exist():
             ledgers.book(servers)
+        sound = traces.book(servers) if traces.exist() else None
         self.fill(midway)
         if ledgers.exist():
             contents["shop"] = ledgers.leave_open(servers)
@@ -302,6 +341,8 @@ class Recorder:
         if ledgers.exist():
             half_copies.leave(servers)
             names += [ledgers.ARCHIVE, half_copies.EXPORT]
+        if sound:
+            contents["dropped_at"] = traces.leave(servers, sound)
         if cards.exist():
             cards.stop_a_drop(servers)
             controls.turn_on_safeguards(servers)
@@ -312,6 +353,7 @@ class Recorder:
         contents["rows"] = self.client.rows()
         contents["answers"] = answers(self.servers, contents["requests"])
         contents["starts"] = [r["start"] for r in self.servers.wait_led()["ranges"]]
+        repeat_transactions(self.servers, contents)
         assert all(answer["replayed"] == "True" for answer in contents["answers"])
         assert self.client.rows() == contents["rows"], "the release itself books twice"
         assert all(version >> TIMESTAMP_COUNTER_BITS >= FOUNDED_MS

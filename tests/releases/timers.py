@@ -7,6 +7,8 @@ import journals
 from servers import has, must
 
 TTL = "1000h"
+# Of the keys that stored.py writes. Even a repeat of such a write may make a shared lease.
+REPEATED_TTL_MS = 1500 * 3600 * 1000
 SEATS, TICKET = "a/seats", "z/ticket"
 LEASED = ("a/leased", "z/leased")
 PAYER, PAYEE, RECEIPT = "a/payer", "z/payee", "z/receipt"
@@ -30,7 +32,8 @@ def _listed(servers, lease):
     lines = [*_lines(servers, "lease", "list"), *_lines(servers, "lease", "show", lease),
              *_lines(servers, "hold", "list")]
     return [{name: line[name] for name in ("id", "ttl_ms", "give_back", "key") if name in line}
-            for line in lines]
+            for line in lines
+            if not REPEATED_TTL_MS <= line.get("ttl_ms", 0) <= 1.01 * REPEATED_TTL_MS]
 
 
 def _exit_code(servers, *command):
@@ -69,9 +72,12 @@ def leave_expiring_keys(servers):
 
 
 def expect_keys_a_year_older(servers):
+    """Among them those of stored.py, if the release has written any."""
     lasting = {key for key, (_, lasts) in EXPIRING.items() if lasts}
     cluster.wait_until("the keys expire", lambda: all(
         _exit_code(servers, "get", key) == 1 for key in EXPIRING.keys() - lasting), 120, 0.2)
+    cluster.wait_until("the keys of writes expire", lambda: not any(
+        must(servers, "scan", "--prefix", f"{side}/expiring/") for side in "az"), 120, 0.2)
     for key in lasting:
         assert must(servers, "get", key).strip() == "alive"
 

@@ -12,7 +12,7 @@ from typing import Any
 
 import cluster
 
-RELEASE = "1651f303"
+RELEASE = "48799125"
 ROOT = pathlib.Path(cluster.ROOT)
 BUILD = pathlib.Path(cluster.BIN).parents[1]
 TREE = ROOT / "build/upgrade-test" / RELEASE / "tree"
@@ -23,7 +23,7 @@ RELEASED = ("tests", "bench", "examples", "docs", "README.md", "clients/go/*_tes
 C_PROGRAMS = {"examples/transfer": ["transfer.c"], "tests/clients/c/driver": ["driver.c"],
               "tests/clients/c/cards": ["cards.c"], "tests/clients/c/fields": ["fields.c"],
               "tests/clients/c/calls": ["accounts.c", "calls.c", "idempotency.c", "leases.c",
-                                        "ledger.c"]}
+                                        "ledger.c", "transactions.c"]}
 # A test may run a whole suite in another language, so this finds the failures of Criterion,
 # unittest, Node and Go.
 FAILED_CASE = re.compile(r"\[FAIL\] [\w.]+::(\w+)|^(?:FAIL|ERROR): (\w+) \(|not ok \d+ - (.+)"
@@ -47,62 +47,11 @@ NOT_RUN = {
 }
 # Private modules of the clients that the release's tests import, and this tree lacks. With these
 # stand-ins only the cases that use them fail, and not their whole file.
-REMOVED = {
-    "python/flotilla/_shared_router.py":
-        "LONE_WRITES = PATIENCE_S = PERIOD_S = WRITES_MAX = SharedRouter = None\n",
-    "node/dist/router.js": "export const SharedRouter = undefined;\n",
-}
+REMOVED: dict[str, str] = {}
 # Only for a case that asserts a wrong result, since corrected, that an addition fails, or that
 # reaches into a client's private parts. Any other failure is a break of compatibility: mend this
 # tree.
-EXCUSES: list[Excuse] = [
-    Excuse("tests/cluster/clients/bindings_test.py",
-           ("test_node", "test_python", "the partner is the first other known leader",
-            "the spans of hints tell a write across ranges from one within a range",
-            "a heavy load gives each node as many writes, of few leaders",
-            "a shared router is left when it is silent or full, or its time is over",
-            "test_the_partner_is_the_first_other_known_leader",
-            "test_the_spans_tell_a_write_across_ranges_from_one_within_a_range",
-            "test_a_heavy_load_gives_each_node_as_many_writes_of_few_leaders",
-            "test_a_shared_router_is_left_when_it_is_silent_or_full_or_its_time_is_over"),
-           "they call the private code by which the clients chose a shared router"),
-    Excuse("tests/cluster/clients/bindings_test.py",
-           ("a surplus argument is not dropped in silence",),
-           "it expects that the step put refuses a ttl, which it now takes"),
-    Excuse("tests/cluster/clients/leaders_test.py",
-           ("test_a_crowd_of_writes_across_ranges_shares_a_node_until_that_is_full",),
-           "it counts the calls that this private code sent to each node"),
-    Excuse("tests/cluster/clients/scopes_test.py",
-           ("test_bad_requests_are_refused_and_leave_the_key_free",),
-           "it expects that a transaction with a scope is refused, and that now commits"),
-    Excuse("tests/cluster/clients/go_client_test.py",
-           ("test_its_tests_and_examples_pass_without_a_race", "TestBadCallsChangeNothing"),
-           "it expects the same, also of a put with a ttl and an idempotency key"),
-    Excuse("tests/cluster/clients/node_ledger_test.py",
-           ("test_calls", "a key with a scope is found only there"),
-           "it too expects that a transaction with a scope is refused"),
-    Excuse("tests/cluster/clients/python_client_test.py", ("test_extras", "test_bad_arguments"),
-           "it expects that a put with a ttl and an idempotency key is refused"),
-    Excuse("tests/cluster/clients/python_client_test.py",
-           ("test_a_put_with_a_ttl_ends_and_is_done_once",),
-           "it expects that a key with a ttl has a lease of its own, which the release's manual "
-           "does not promise; such keys now share one, and nobody can renew or revoke that"),
-    Excuse("tests/cluster/clients/python_accounts_test.py",
-           ("test_a_denial_does_not_speak_for_an_earlier_attempt",),
-           "its mock of a server gives an outcome even to an import of no transfers"),
-    Excuse("tests/cluster/clients/ledger_fields_test.py",
-           ("test_all_of_an_answer_reaches_the_program",
-            "test_the_calls_use_all_that_a_request_can_have"),
-           "they list every field of the ledger's messages, which have more"),
-    Excuse("tests/cluster/clients/ledger_fields_test.py", ("test_every_option_reaches_the_server",),
-           "it compares whole requests, and a batch now sends with_unknown"),
-    Excuse("tests/cluster/commands/chaos_coverage_test.py",
-           ("test_each_is_read_only_played_or_excused",),
-           "it lists every command, and there are more"),
-    Excuse("tests/cluster/commands/help_test.py",
-           ("test_a_group_shows_its_own_commands_on_about_one_screen",),
-           "it counts the lines of the help, which lists four more commands"),
-]
+EXCUSES: list[Excuse] = []
 
 
 def link_entries(source: pathlib.Path, target: pathlib.Path) -> None:

@@ -30,7 +30,7 @@ from spread import spread
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5, "3931f12e": 6, "72be4605": 7, "301efeee": 8,
-                    "1651f303": 9}
+                    "1651f303": 9, "48799125": 10}
 LEASES_VERSION = 5
 ELECTION_TIMEOUT_VERSION = 5  # placement has had that flag since
 POLLS_VERSION = 5  # placement has heard of every router since

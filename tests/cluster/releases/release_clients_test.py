@@ -23,7 +23,7 @@ class Clients(unittest.TestCase):
     def test_each_release(self):
         for client in bindings.READERS:
             releases = catalog.having(f"{client}.json")
-            self.assertIn("1651f303", releases)
+            self.assertIn(catalog.RELEASES[-1], releases)
             new = bindings.observe(client, CLIENTS / client)
             for release in releases:
                 with self.subTest(client=client, release=release):

@@ -2,7 +2,7 @@
 """The backups of every release restore and continue, its feeds continue, its export imports, and
 its standby follows and takes over."""
 
-# Takes about 90 s.
+# Takes about 110 s.
 # Only in CI: it needs several seconds of processor time.
 
 import re
@@ -34,7 +34,7 @@ MARKED = re.compile(rb"^@ledger:|\0j")
 class StoredCopies(unittest.TestCase):
     def for_each_release(self, check, archive="copies.tar.xz"):
         releases = catalog.having(archive)
-        self.assertIn("1651f303", releases)
+        self.assertIn(catalog.RELEASES[-1], releases)
         for release in releases:
             with self.subTest(release), stored.unpacked(release) as (servers, contents):
                 check(servers, contents)
@@ -114,6 +114,15 @@ class StoredCopies(unittest.TestCase):
             if "rules" in contents:
                 controls.expect_access(second)
 
+    def expect_rules_restored(self, servers, contents):
+        plain, _ = copies.backups_of(servers)
+        state, directory = servers.path("extracted"), servers.path("placement")
+        servers.must("backup", "extract-placement", "--from", plain.url, "--to", state)
+        shutil.rmtree(directory)
+        code, _, error = cluster.run(["placement", "--restore", state, "--data-dir", directory])
+        self.assertEqual(code, 0, error)
+        controls.expect_rules(servers.start(), contents["rules"])
+
     def test_the_standby_serves_its_moment_follows_and_takes_over(self):
         self.for_each_release(self.expect_taken_over, "standby.tar.xz")
 
@@ -124,14 +133,9 @@ class StoredCopies(unittest.TestCase):
         self.for_each_release(self.expect_continued)
 
     def test_the_rules_come_back_with_the_backup_of_placement(self):
-        with stored.unpacked("1651f303") as (servers, contents):
-            plain, _ = copies.backups_of(servers)
-            state, directory = servers.path("extracted"), servers.path("placement")
-            servers.must("backup", "extract-placement", "--from", plain.url, "--to", state)
-            shutil.rmtree(directory)
-            code, _, error = cluster.run(["placement", "--restore", state, "--data-dir", directory])
-            self.assertEqual(code, 0, error)
-            controls.expect_rules(servers.start(), contents["rules"])
+        for release in catalog.since("1651f303"):
+            with self.subTest(release), stored.unpacked(release) as (servers, contents):
+                self.expect_rules_restored(servers, contents)
 
     def test_the_export_imports(self):
         self.for_each_release(self.expect_imported)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The data of every release opens whole, and its request ids book nothing a second time."""
 
-# Takes about 80 s.
+# Takes about 105 s.
 # Only in CI: it needs several seconds of processor time.
 
 import json
@@ -33,8 +33,7 @@ class StoredClusters(unittest.TestCase):
         client = stored.Client(servers)
         self.assertEqual(client.rows(), contents["rows"])
         self.assertEqual(stored.answers(servers, contents["requests"]), contents["answers"])
-        for request_id in contents["transactions"]:
-            stored.run_transaction(servers, request_id)
+        stored.repeat_transactions(servers, contents)
         self.assertEqual(client.rows(), contents["rows"], "a repeated request has written")
 
     def expect_ledgers(self, servers, contents):
@@ -101,14 +100,18 @@ class StoredClusters(unittest.TestCase):
                 self.expect_loss_is_seen(servers, contents)
 
     def test_stored_permissions_safeguards_and_rules_are_honoured(self):
-        with stored.unpacked("1651f303") as (servers, contents):
-            controls.expect_access(servers.start())
-            controls.expect_safeguards(servers)
-            controls.expect_rules(servers, contents["rules"])
+        for release in catalog.since("1651f303"):
+            with self.subTest(release), stored.unpacked(release) as (servers, contents):
+                controls.expect_access(servers.start())
+                controls.expect_safeguards(servers)
+                controls.expect_rules(servers, contents["rules"])
+                if release in catalog.since("48799125"):
+                    controls.expect_steering(servers)
 
     def test_stored_keys_expire_by_their_last_put_a_year_later(self):
-        with stored.unpacked("1651f303", age_ms=stored.YEAR_MS) as (servers, _):
-            timers.expect_keys_a_year_older(servers.start())
+        for release in catalog.since("1651f303"):
+            with self.subTest(release), stored.unpacked(release, stored.YEAR_MS) as (servers, _):
+                timers.expect_keys_a_year_older(servers.start())
 
     def test_stored_holds_lapse_with_their_steps_a_year_later(self):
         with stored.unpacked("72be4605", age_ms=stored.YEAR_MS) as (servers, _):

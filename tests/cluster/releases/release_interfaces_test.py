@@ -37,9 +37,8 @@ class Interfaces(unittest.TestCase):
         self.assertFalse(found, "\n" + "\n".join(found))
 
     def test_every_release_has_left_its_facts(self):
-        self.assertLessEqual(
-            {"d9f6cc8c", "747247ff", "019a49df", "3931f12e", "72be4605", "301efeee", "1651f303"},
-            set(catalog.RELEASES))
+        self.assertCountEqual(
+            [path.parent.name for path in catalog.HERE.glob("*/cluster.tar.xz")], catalog.RELEASES)
         for release in catalog.RELEASES:
             for part in ("flags", "protos", "names", "answers"):
                 self.assertGreater(len(catalog.load(release, part)), 100, (release, part))
@@ -48,10 +47,8 @@ class Interfaces(unittest.TestCase):
         new = flags.observe()
         self.expect_none(breaks("flags", lambda old: flags.breaks(old, new)))
         first = catalog.load(flags.FIRST_WITH_SHARED_KEYS, "flags")
-        records = {release: catalog.load(release, "flags") for release in catalog.RELEASES}
-        # No option ever goes, so a later release has all that an earlier one had.
-        since = sorted((old for old in records.values() if old.keys() >= first.keys()), key=len)
-        self.assertGreaterEqual(len(since), 2)
+        since = [catalog.load(release, "flags")
+                 for release in catalog.since(flags.FIRST_WITH_SHARED_KEYS)]
         self.expect_none([*flags.lost_keys(first, new), *(
             text for old in since for text in flags.taken_keys(old, new, old is since[-1]))])
 

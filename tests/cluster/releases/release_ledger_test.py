@@ -2,7 +2,7 @@
 """A release's ledger answers as it did and goes on, with its archive, its feed and its half-made
 copies. Its pair of clusters keeps the roles that a switch has given them."""
 
-# Takes about 50 s.
+# Takes about 75 s.
 # Only in CI: it needs several seconds of processor time.
 
 import sys
@@ -20,6 +20,7 @@ try:
     import ledgers
     import pair
     import stored
+    import traces
 except ModuleNotFoundError as missing:
     cluster.skip(str(missing))
 
@@ -28,7 +29,7 @@ RELEASES = catalog.having(pair.FILE)  # ledgers came with the same release
 
 class StoredLedgers(unittest.TestCase):
     def setUp(self):
-        self.assertIn("1651f303", RELEASES)
+        self.assertIn(catalog.RELEASES[-1], RELEASES)
 
     def expect_permission(self, servers):
         """The stored role allows transfers, but no change of terms."""
@@ -51,15 +52,26 @@ class StoredLedgers(unittest.TestCase):
                 self.expect_permission(servers)
 
     def test_changed_authorizations_repairs_pauses_and_drops_go_on(self):
-        with stored.unpacked("1651f303") as (servers, contents):
-            cards.expect_open(servers.start(), contents["cards"])
-            self.assertEqual(stored.Client(servers).rows(), contents["rows"])
-            cards.settle(servers)
-            cards.finish_drop(servers)
+        for release in catalog.since("1651f303"):
+            with self.subTest(release), stored.unpacked(release) as (servers, contents):
+                cards.expect_open(servers.start(), contents["cards"])
+                self.assertEqual(stored.Client(servers).rows(), contents["rows"])
+                cards.settle(servers)
+                cards.finish_drop(servers)
+
+    def test_drops_repairs_and_unfinished_work_are_remembered(self):
+        for release in catalog.since("48799125"):
+            with self.subTest(release), stored.unpacked(release) as (servers, contents):
+                traces.expect_drop(servers.start(), contents["dropped_at"])
+                traces.expect_repair(servers)
+                traces.expect_torn(servers)
+                traces.finish_import(servers)
+                traces.finish_restore(servers)
 
     def test_an_extended_authorization_outlives_its_first_deadline(self):
-        with stored.unpacked("1651f303", stored.YEAR_MS) as (servers, _):
-            cards.expect_a_year_older(servers.start())
+        for release in catalog.since("1651f303"):
+            with self.subTest(release), stored.unpacked(release, stored.YEAR_MS) as (servers, _):
+                cards.expect_a_year_older(servers.start())
 
     def test_half_made_copies_stay_closed_until_they_are_finished(self):
         for release in RELEASES:

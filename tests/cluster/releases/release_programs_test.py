@@ -20,7 +20,7 @@ class Programs(unittest.TestCase):
 
     def test_each_release_that_has_clients(self):
         releases = catalog.having("python.json")
-        self.assertIn("1651f303", releases)
+        self.assertIn(catalog.RELEASES[-1], releases)
         output_of = self.enterContext(programs.packages_of(pathlib.Path(cluster.ROOT)))
         for release in releases:
             for program in programs.of_release(release):
