@@ -65,6 +65,10 @@
 /* From the answer to a heartbeat until the next one. */
 #define ROUTER_HEARTBEAT_US (TXN_LOCK_TTL_MS * 1000u / 4)
 
+/* Time stands still within a turn, so a call that fails at once, and is made again by its callback,
+ * would fail in the same way for ever. After so many in a row, the next one waits. */
+#define ROUTER_INSTANT_FAILURES_MAX 16U
+
 /* What a client is told to wait after BUSY, unless a pace (base/pace.h) says otherwise. */
 #define ROUTER_RETRY_AFTER_US 10000u
 

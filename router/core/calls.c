@@ -27,6 +27,7 @@ struct router_call *router_call_new(struct router *router) {
     call->router = router;
     call->deadline.kind = TIMER_CALL;
     call->begun_us = router->now_us;
+    call->instant_failures = router->instant_failures;
     list_init(&call->parts);
     list_push_back(&router->calls, &call->in_router);
     return call;
@@ -99,7 +100,11 @@ void router_call_finish(struct router_call *call, const struct router_reply *rep
     router_room_end(call);
     struct router_reply told = *reply;
     if (call->op == ROUTER_WRITE) told.anchor = call->anchor;
+    const uint32_t outer_failures = router->instant_failures;
+    const bool fails_at_once = reply->code != ROUTER_OK && call->begun_us == router->now_us;
+    router->instant_failures = fails_at_once ? call->instant_failures + 1 : 0;
     call->done(call->ctx, &told); /* may submit */
+    router->instant_failures = outer_failures;
     call_recycle(call);
 }
 

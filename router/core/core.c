@@ -1,4 +1,5 @@
 /* The core's life, the start of a call, timers that are due, and reports. */
+#include "base/numbers.h"
 #include "base/resources/reached.h"
 #include "router/core/operations.h"
 
@@ -171,6 +172,11 @@ struct router_call *router_call_start(struct router *router, const struct router
     uint64_t deadline_us = request->deadline_us > 0
                                ? request->deadline_us
                                : router->now_us + pause_us + config->default_timeout_us;
+    if (call->instant_failures >= ROUTER_INSTANT_FAILURES_MAX) { /* it must outlast this turn */
+        router->spins_total++;
+        pause_us = max_u64(pause_us, config->backoff_min_us);
+        deadline_us = max_u64(deadline_us, router->now_us + 1);
+    }
     router_timer_set(router, &call->deadline, deadline_us);
     if (deadline_us <= router->now_us) return call; /* it expires, and nothing is sent */
     if (pause_us > 0)

@@ -263,8 +263,9 @@ struct router_call {
     bool in_reserve;  /* it counts in router.reserve */
     struct router_room room;
     struct router_admittance admittance;
-    uint32_t retry_after_us; /* last said by a node that was BUSY */
-    bool met_standby;        /* the reason, if it ends as INVALID */
+    uint32_t retry_after_us;   /* last said by a node that was BUSY */
+    bool met_standby;          /* the reason, if it ends as INVALID */
+    uint32_t instant_failures; /* the router's, when it began */
     /* The transaction whose lock it met last. The coordinator keeps this for `router.blame`. */
     struct {
         struct txn_id id;
@@ -375,6 +376,10 @@ struct router {
     struct range_descriptor reply_descriptor;
     struct buf encoded; /* scratch for commands */
     bool closing;
+    /* During a callback: how many calls in a row have failed in the turn in which they began, each
+     * begun by the callback of the one before. */
+    uint32_t instant_failures;
+    uint64_t spins_total; /* calls that had to wait because there were too many of those */
     /* Set by a layer above. If a client's call waits for a failing range that the core cannot see,
      * this replaces the text and returns true. */
     bool (*blame)(const struct router_call *call, struct buf *text);

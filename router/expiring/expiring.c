@@ -59,8 +59,11 @@ static struct router_lease_wish wish_of(const struct ttl_class *keys) {
     return (struct router_lease_wish){request->user, keys->ttl_ms, request->deadline_us};
 }
 
+/* With less time, the core would refuse a grant at once. */
 static bool has_time(const struct write *write) {
-    return write->router->now_us < write->request.deadline_us && !write->router->closing;
+    const struct router *router = write->router;
+    return router->now_us + ROUTER_SEND_TIME_LEFT_US_MIN <= write->request.deadline_us &&
+           !router->closing;
 }
 
 /* ---- the command ---- */

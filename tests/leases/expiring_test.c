@@ -3,6 +3,7 @@
 
 #include "leases/call.h"
 #include "router/expiring/rows.h"
+#include "router/limits.h"
 #include "tests/leases/rig.h"
 
 #define DAY_MS UINT64_C(86400000)
@@ -280,6 +281,33 @@ Test(expiring, a_put_and_its_fallback_repeat_each_other) {
             outcome_of(submit_via(&rig.client, requests[!leased_first]));
         cr_assert(!first.replayed && again.replayed && again.commit_ts == first.commit_ts);
     }
+}
+
+static void put_in_no_time(void *ctx, const struct router_reply *reply) {
+    uint32_t *calls = ctx;
+    const struct txn_command command = {.op_count = 1, .ops = (struct txn_op[]){put("a", 1000)}};
+    const uint64_t now_us = cluster_now_us(rig.cluster);
+    const struct router_request request = {
+        .op = ROUTER_WRITE, .command = &command, .deadline_us = now_us + 50};
+    cr_assert(!reply || reply->code == ROUTER_TIMEOUT || reply->code == ROUTER_UNAVAILABLE);
+    if (--*calls > 0)
+        router_submit_narrowed(rig.client.env.router, &request, now_us, put_in_no_time, calls);
+}
+
+Test(expiring, a_put_without_time_fails_at_once) {
+    uint32_t calls = 2;
+    write_one(put("b", DAY_MS)); /* so the router knows the leaders */
+    put_in_no_time(&calls, NULL);
+    cr_assert_eq(calls, 0);
+}
+
+Test(expiring, a_caller_that_repeats_such_a_put_does_not_prolong_the_turn) {
+    uint32_t calls = 100;
+    write_one(put("b", DAY_MS));
+    put_in_no_time(&calls, NULL);
+    cr_assert_eq(calls, 100 - ROUTER_INSTANT_FAILURES_MAX - 1);
+    rig_run_ms(100);
+    cr_assert_eq(calls, 0);
 }
 
 Test(expiring, what_cannot_expire_is_refused) {

@@ -208,10 +208,10 @@ static void ask(struct sim *sim) {
     /* Each merge makes room for another split, and the rules have places for so many ranges. */
     splitter->merges =
         sim->config.merges && sim->range_count < SIM_RANGES_MAX / 2 && sim_chance(sim, 500);
-    struct router_request request = {.op = splitter->merges ? ROUTER_MERGE : ROUTER_SPLIT,
-                                     .split_key = slice_from_buf(&splitter->key),
-                                     .deadline_us =
-                                         host_us + prng_between(&sim->prng, 100000, 3000000)};
+    struct router_request request = {
+        .op = splitter->merges ? ROUTER_MERGE : ROUTER_SPLIT,
+        .split_key = slice_from_buf(&splitter->key),
+        .deadline_us = sim_deadline_us(router, prng_between(&sim->prng, 100000, 3000000))};
     splitter->asked = true;
     sim->errands++;
     router_submit(router->router, &request, host_us, answered, sim);

@@ -554,6 +554,10 @@ _Noreturn void sim_broken(struct sim *sim, const char *rule, const char *format,
 bool sim_chance(struct sim *sim, uint32_t per_mille);
 uint64_t sim_around(struct sim *sim, uint64_t value); /* a half to twice, mostly near */
 
+/* On the router's clock, for a client's call that has so much time. In a third of the seeds, some
+ * calls get next to none while there are faults, down to none at all. */
+uint64_t sim_deadline_us(const struct sim_router *router, uint64_t timeout_us);
+
 /* ranges.c */
 uint32_t sim_range_slot(struct sim *sim, uint64_t range_id); /* 0: of placement's group, 0 */
 uint64_t sim_range_id(const struct sim *sim, uint32_t slot);

@@ -298,10 +298,10 @@ static void send(struct banker *banker) {
         keys[2 * i + 1] = slice_from_text(bank->accounts[i].count_key);
     }
     uint64_t host_us = sim_host_now_us(&router->host);
-    struct router_request request = {.op = ROUTER_WRITE,
-                                     .command = &command,
-                                     .deadline_us =
-                                         host_us + prng_between(&sim->prng, 50000, 5000000)};
+    struct router_request request = {
+        .op = ROUTER_WRITE,
+        .command = &command,
+        .deadline_us = sim_deadline_us(router, prng_between(&sim->prng, 50000, 5000000))};
     if (banker->looks) {
         request.op = ROUTER_GET;
         request.read_mode = banker->plainly ? RANGE_READ_INDEX : RANGE_READ_AT;

@@ -384,8 +384,9 @@ static void send_operation(struct client *client) {
             client_from(operation);
     uint64_t host_us = sim_host_now_us(&router->host);
     bool hurried = client->believes && client_writes(operation) && sim_chance(sim, 300);
-    sending->request.deadline_us = host_us + (hurried ? prng_between(&sim->prng, 5000, 100000)
-                                                      : prng_between(&sim->prng, 300000, 5000000));
+    sending->request.deadline_us =
+        sim_deadline_us(router, hurried ? prng_between(&sim->prng, 5000, 100000)
+                                        : prng_between(&sim->prng, 300000, 5000000));
     operation->attempts++;
     client->waiting = true;
     client->sent_us = sim->now_us;

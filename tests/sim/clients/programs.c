@@ -177,7 +177,7 @@ static void submit_to(struct sim_program *program, uint32_t index, struct router
     }
     uint64_t host_us = sim_host_now_us(&router->host);
     request.priority = program->priority;
-    request.deadline_us = host_us + timeout_us;
+    request.deadline_us = sim_deadline_us(router, timeout_us);
     router_submit_narrowed(router->router, &request, host_us, on_call, call);
     sim_router_settle(router);
 }

@@ -34,7 +34,7 @@ static void route(struct sim *sim, struct router_request request, router_done_fn
         return;
     }
     uint64_t host_us = sim_host_now_us(&router->host);
-    request.deadline_us = host_us + (request.deadline_us - sim->now_us);
+    request.deadline_us = sim_deadline_us(router, request.deadline_us - sim->now_us);
     router_submit_narrowed(router->router, &request, host_us, done, ctx);
     sim_router_settle(router);
 }

@@ -83,6 +83,8 @@ static void ask(struct buyer *buyer, struct sim_router *router) {
     const struct lease_request request = {.op = reserves ? LEASE_HOLD_RESERVE : LEASE_HOLD_CONFIRM,
                                           .id = reserves ? 0 : buyer->hold,
                                           .ttl_ms = LEASE_TTL_MS_MIN,
+                                          .deadline_us =
+                                              sim_deadline_us(router, UINT64_C(5) * SIM_SECOND_US),
                                           .command = &command,
                                           .step_count = reserves && buyer->by_step,
                                           .steps = &step};

@@ -327,7 +327,7 @@ static void call(struct client *client) {
                                          .counts = client->all->counts,
                                          .account = client->all->account,
                                          .answers = &answers,
-                                         .deadline_us = now_us(client) + timeout_us,
+                                         .deadline_us = sim_deadline_us(client->router, timeout_us),
                                          .limits.part_weight = (uint32_t)(sim->options.seed % 3),
                                          .request = choose_request(client)});
 }

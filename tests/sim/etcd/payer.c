@@ -225,6 +225,7 @@ static void send_to_holds(struct payer *payer, struct sim_router *router) {
         .op = ops[payer->step],
         .id = reserves ? 0 : payer->id,
         .ttl_ms = LEASE_TTL_MS_MIN,
+        .deadline_us = sim_deadline_us(router, UINT64_C(5) * SIM_SECOND_US),
         .command = lease_op_takes_command(ops[payer->step]) ? &command : NULL,
         .step_count = reserves ? 1 + payer->holds % 2 : 0, /* an insert makes it read the timer */
         .steps = steps,

@@ -75,7 +75,7 @@ static struct sim_router *choose_router(struct repeater *repeater, struct sim_ti
 static void submit(struct sim_router *router, struct router_request request, router_done_fn *done,
                    void *ctx) {
     uint64_t host_us = sim_host_now_us(&router->host);
-    request.deadline_us = host_us + TIMEOUT_US;
+    request.deadline_us = sim_deadline_us(router, TIMEOUT_US);
     router_submit_narrowed(router->router, &request, host_us, done, ctx);
     sim_router_settle(router);
 }

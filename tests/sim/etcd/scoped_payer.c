@@ -68,7 +68,7 @@ static void submit(struct scoped_payer *payer, struct sim_timer *timer,
         return;
     }
     uint64_t host_us = sim_host_now_us(&router->host);
-    request.deadline_us = host_us + TIMEOUT_US;
+    request.deadline_us = sim_deadline_us(router, TIMEOUT_US);
     router_submit_narrowed(router->router, &request, host_us, done, ctx);
     sim_router_settle(router);
 }

@@ -95,8 +95,9 @@ static void send_write(struct client *client, struct sim_router *router, uint64_
                                  .ttl_ms = client->ttl_ms};
     const struct txn_command command = {
         .request_id = slice_from_text(id), .op_count = client->key_count, .ops = ops};
-    const struct router_request request = {
-        .op = ROUTER_WRITE, .command = &command, .deadline_us = now_us + TIMEOUT_US};
+    const struct router_request request = {.op = ROUTER_WRITE,
+                                           .command = &command,
+                                           .deadline_us = sim_deadline_us(router, TIMEOUT_US)};
     router_submit_narrowed(router->router, &request, now_us, on_written, client);
 }
 
@@ -111,7 +112,7 @@ static void act(struct sim *sim, struct sim_timer *timer) {
     const struct router_request read = {.op = ROUTER_GET,
                                         .key_count = client->key_count,
                                         .keys = client->keys,
-                                        .deadline_us = now_us + TIMEOUT_US};
+                                        .deadline_us = sim_deadline_us(router, TIMEOUT_US)};
     if (client->step == WRITE)
         send_write(client, router, now_us);
     else

@@ -231,6 +231,7 @@ static void send_to_leases(struct tenant *tenant, struct sim_router *router, str
         .op = ops[tenant->step],
         .id = tenant->step == RENEW || tenant->step == CONFIRM ? tenant->id : 0,
         .ttl_ms = LEASE_TTL_MS_MIN,
+        .deadline_us = sim_deadline_us(router, UINT64_C(5) * SIM_SECOND_US),
         .command = tenant->step >= RESERVE ? &command : NULL};
     lease_submit(&env, &request, on_lease, tenant);
 }
@@ -244,8 +245,9 @@ static void send_put(struct tenant *tenant, struct sim_router *router, struct sl
                          .lease = tenant->id};
     struct txn_command command = {.request_id = id, .op_count = 1, .ops = &put};
     lease_attach(&command, &arena);
-    const struct router_request request = {
-        .op = ROUTER_WRITE, .command = &command, .deadline_us = env_now_us(router) + 2 * TTL_US};
+    const struct router_request request = {.op = ROUTER_WRITE,
+                                           .command = &command,
+                                           .deadline_us = sim_deadline_us(router, 2 * TTL_US)};
     router_submit_narrowed(router->router, &request, env_now_us(router), on_reply, tenant);
     arena_done(&arena);
 }
@@ -255,7 +257,7 @@ static void send_get(struct tenant *tenant, struct sim_router *router) {
     const struct router_request request = {.op = ROUTER_GET,
                                            .key_count = 1,
                                            .keys = &key,
-                                           .deadline_us = env_now_us(router) + 2 * TTL_US};
+                                           .deadline_us = sim_deadline_us(router, 2 * TTL_US)};
     router_submit_narrowed(router->router, &request, env_now_us(router), on_reply, tenant);
 }
 

@@ -41,7 +41,7 @@ static void submit(struct sim_router *router, struct router_request *request, ro
     struct sim *sim = errand->sim;
     uint64_t host_us = sim_host_now_us(&router->host);
     request->range_id = errand->order.range_id;
-    request->deadline_us = host_us + prng_between(&sim->prng, 100000, 5000000);
+    request->deadline_us = sim_deadline_us(router, prng_between(&sim->prng, 100000, 5000000));
     router_submit(router->router, request, host_us, done, errand);
     sim_router_settle(router);
 }

@@ -21,7 +21,8 @@ void journals_submit(struct journal_client *client, struct router_request reques
     /* Here a new router takes its version from nodes, which may just have started too. */
     router_set_cluster_version(router->router, CLUSTER_VERSION_NEWEST);
     uint64_t host_us = sim_host_now_us(&router->host);
-    request.deadline_us = host_us + prng_between(&sim->prng, 50000, UINT64_C(3) * SIM_SECOND_US);
+    request.deadline_us =
+        sim_deadline_us(router, prng_between(&sim->prng, 50000, UINT64_C(3) * SIM_SECOND_US));
     router_submit_narrowed(router->router, &request, host_us, done, client);
     sim_router_settle(router);
 }

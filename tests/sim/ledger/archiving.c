@@ -63,7 +63,7 @@ static void submit(void *ctx, const struct router_request *request, router_done_
     const struct archiving *archiving = ctx;
     const struct router_port port = books_port(archiving->job.home->control.router);
     struct router_request dated = *request;
-    dated.deadline_us = port.now_us(port.ctx) + TIMEOUT_US;
+    dated.deadline_us = sim_deadline_us(archiving->job.home->control.router, TIMEOUT_US);
     port.submit(port.ctx, &dated, on_reply,
                 begin_errand((struct errand){archiving->books, done, NULL, done_ctx}));
 }
@@ -79,7 +79,7 @@ static void call(void *ctx, struct ledger_request *request, ledger_done_fn *done
         again.request.id = arena_copy(&archiving->books->arena, request->id);
         books_maybe_duplicate(&again);
     }
-    request->deadline_us = env.port.now_us(env.port.ctx) + TIMEOUT_US;
+    request->deadline_us = sim_deadline_us(archiving->job.home->control.router, TIMEOUT_US);
     ledger_submit(&env, request, on_answer,
                   begin_errand((struct errand){archiving->books, NULL, done, done_ctx}));
 }

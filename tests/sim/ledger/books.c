@@ -231,7 +231,7 @@ static void deliver_duplicate(struct sim *sim, struct sim_timer *timer) {
         return;
     }
     const struct ledger_env env = env_of(server, copy);
-    copy->request.deadline_us = port_now_us(server->router) + SIM_SECOND_US;
+    copy->request.deadline_us = sim_deadline_us(server->router, SIM_SECOND_US);
     ledger_submit(&env, &copy->request, on_duplicate_answered, copy);
     sim_router_settle(server->router);
 }
@@ -264,7 +264,7 @@ static void send_call(struct sim *sim, struct sim_timer *timer) {
     const uint64_t patience_us = sim->hurting && sim_chance(sim, 150) ? 10000 : 2 * SIM_SECOND_US;
     const struct ledger_env env = env_of(server, call);
     if (books_call_writes(call) && !call->is_for_standby) books_maybe_duplicate(call);
-    call->request.deadline_us = port_now_us(server->router) + sim_around(sim, patience_us);
+    call->request.deadline_us = sim_deadline_us(server->router, sim_around(sim, patience_us));
     ledger_submit(&env, &call->request, on_reply, call);
     sim_router_settle(server->router);
 }

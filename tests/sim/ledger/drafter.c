@@ -75,7 +75,7 @@ static void call(struct sim *sim, struct sim_timer *timer) {
     const struct ledger_env env = {drafter->memory, books_port(router),
                                    .cluster_version = CLUSTER_VERSION_NEWEST};
     request->ledger = SLICE_LITERAL(BOOKS_NAME);
-    request->deadline_us = sim_host_now_us(&router->host) + SIM_SECOND_US;
+    request->deadline_us = sim_deadline_us(router, SIM_SECOND_US);
     ledger_submit(&env, request, on_reply, drafter);
     sim_router_settle(router);
 }

@@ -200,7 +200,7 @@ static void call(struct sim *sim, struct sim_timer *timer) {
     if (!payer->is_calling) payer->request = next_request(payer);
     payer->is_calling = true;
     payer->request.ledger = SLICE_LITERAL(BOOKS_NAME);
-    payer->request.deadline_us = sim_host_now_us(&router->host) + SIM_SECOND_US;
+    payer->request.deadline_us = sim_deadline_us(router, SIM_SECOND_US);
     ledger_submit(&env, &payer->request, on_reply, payer);
     sim_router_settle(router);
 }

@@ -11,6 +11,8 @@
 /* Where commands take time, nodes are about a tenth as fast as real ones. */
 #define SLOW_NODES_WINDOW_MIN 12u
 #define CRAMPED_CALLS 4U
+#define HURRIED_PER_MILLE 100U
+#define HURRIED_BITS 14U /* such a call has less than 8 ms */
 
 static enum status send_requests(void *ctx, uint64_t node_id, struct slice frame) {
     struct sim_router *router = ctx;
@@ -156,6 +158,14 @@ void sim_router_settle(struct sim_router *router) {
     router_flush(router->router, host_us);
     sim_rules_router(router->host.sim, &router->host, router->router);
     schedule(router, guest_us);
+}
+
+uint64_t sim_deadline_us(const struct sim_router *router, uint64_t timeout_us) {
+    struct sim *sim = router->host.sim;
+    if (sim->options.seed % 3 == 2 && sim->hurting && !sim->config.faultless &&
+        sim_chance(sim, HURRIED_PER_MILLE))
+        timeout_us = prng_below(&sim->prng, 1U << prng_below(&sim->prng, HURRIED_BITS));
+    return sim_host_now_us(&router->host) + timeout_us;
 }
 
 void sim_router_wake(struct sim_router *router) {

@@ -274,7 +274,7 @@ static void ask(struct sim_auditor *auditor) {
         .end = slice_from_buf(&auditor->end),
         .reverse = auditor->reverse,
         .row_limit = sim_chance(sim, 300) ? (uint32_t)prng_between(&sim->prng, 1, 20) : 0,
-        .deadline_us = host_us + prng_between(&sim->prng, 100000, 3000000)};
+        .deadline_us = sim_deadline_us(router, prng_between(&sim->prng, 100000, 3000000))};
     choose_question(auditor, router->router, &request);
     auditor->asked = true;
     auditor->asked_ts = sim->rules->last_timestamp;

@@ -31,6 +31,9 @@ void sim_rules_writes(struct sim *sim, const struct sim_host *host, const struct
         sim_broken(sim, "a write has one state, and something to wake it", "router %u: %.*s",
                    host->number, (int)flaw.len, (const char *)flaw.data);
     buf_done(&flaw);
+    if (router->spins_total > 0)
+        sim_broken(sim, "no call is repeated again and again within one turn", "router %u",
+                   host->number);
     if (router->entered) return; /* within a callback: timers that are due may still have to fire */
     for (uint32_t i = 0; i < SIM_ROUTERS; i++)
         if (router == sim->routers[i].router &&
