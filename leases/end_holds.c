@@ -296,6 +296,9 @@ static void keep_once(struct write *write, const struct router_once *once) {
     write->once.fingerprint = arena_copy(&write->arena, once->fingerprint);
     write->once.asked = encode_request(write, &steps);
     write->once.steps = checksum64(write->once.asked) | 1;
+    write->once.operations = checksum64_seeded(encode_request(write, &(struct txn_command){0}),
+                                               router_once_checksum(steps.ops, steps.op_count)) |
+                             1;
     write->once.explain = explain;
     write->request.once = &write->once;
 }

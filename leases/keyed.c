@@ -19,6 +19,30 @@ void lease_hold_encode_amounts(struct buf *out, const struct lease_request *requ
     if (request->keeps_amount) txn_amount_encode(out, request->keep_amount);
 }
 
+/* What a request asks for beside its command and its steps. */
+static void encode_terms(struct buf *asked, struct lease_call *call) {
+    const struct lease_request *request = &call->request;
+    lease_hold_encode_amounts(asked, request);
+    const struct lease_timer ends = {.on_release = request->on_release,
+                                     .on_lapse = request->on_lapse};
+    if (!lease_timer_is_plain(&ends)) buf_append(asked, lease_timer_encode(&call->scratch, &ends));
+    if (request->give_back_ignores_bounds) encode_u8(asked, 1);
+    for (uint32_t i = 0; i < request->command->op_count; i++) /* a command's bytes lack this */
+        if (request->command->ops[i].give_back_if_exists) encode_u32(asked, i);
+}
+
+/* Without the guards, and without the hold's id and time to live, which the reply tells. */
+static uint64_t operations_of(struct lease_call *call) {
+    const struct txn_command *command = call->request.command;
+    struct buf asked = {0};
+    encode_u64(&asked, router_once_checksum(command->ops, command->op_count));
+    encode_u64(&asked, router_once_checksum(call->timer.steps, call->timer.step_count));
+    encode_terms(&asked, call);
+    const uint64_t checksum = checksum64(slice_from_buf(&asked)) | 1;
+    buf_done(&asked);
+    return checksum;
+}
+
 /* Of what was asked for, so without an id that was drawn or a timer that was read. Never 0.
  * For `same_steps`, `once` also gets the steps themselves, since checksums can be made to collide.
  */
@@ -30,13 +54,7 @@ static uint64_t fingerprint_of(struct lease_call *call, struct router_once *once
     encode_u64(&asked, request->ttl_ms);
     encode_u64(&asked, txn_command_fingerprint_of(request->command));
     encode_u64(&asked, txn_command_fingerprint_of(&steps));
-    lease_hold_encode_amounts(&asked, request);
-    const struct lease_timer ends = {.on_release = request->on_release,
-                                     .on_lapse = request->on_lapse};
-    if (!lease_timer_is_plain(&ends)) buf_append(&asked, lease_timer_encode(&call->scratch, &ends));
-    if (request->give_back_ignores_bounds) encode_u8(&asked, 1);
-    for (uint32_t i = 0; i < request->command->op_count; i++) /* a command's bytes lack this */
-        if (request->command->ops[i].give_back_if_exists) encode_u32(&asked, i);
+    encode_terms(&asked, call);
     uint64_t fingerprint = checksum64(slice_from_buf(&asked)) | 1;
     if (once->same_steps) {
         txn_command_encode(&asked, request->command);
@@ -69,6 +87,7 @@ bool lease_hold_adopt_key(struct lease_call *call, struct buf *error) {
                                  .same_steps = given->same_steps,
                                  .label = arena_copy(&call->arena, slice_from_buf(&label))};
     once->steps = fingerprint_of(call, once);
+    if (!router_once_has_digest(once)) once->operations = operations_of(call);
     call->request.once = once;
     buf_done(&label);
     return true;

@@ -119,7 +119,9 @@ struct router_once {
     struct slice key;
     struct slice result; /* stored if the write is done */
     /* At most one of these, since cluster version 7. A repeat is MISMATCH unless both runs have the
-     * same fingerprint, or both ask for the same steps and have them, or both have neither. */
+     * same fingerprint, or both ask for the same steps and have them, or both have neither. Two
+     * writes with neither must have the same operations, if the first ran at cluster version 11 or
+     * later. That does not hold for attempts, nor for a repeat that has no operation. */
     struct slice fingerprint;
     bool same_steps;
     /* Not empty: the key of one of the operations, at which the outcome is kept (once/scoped.h).
@@ -132,11 +134,19 @@ struct router_once {
     /* ---- for the cluster's own code, which adds steps to a user's ---- */
     uint8_t kind;   /* 0: a write or transaction. A repeat of another kind is REQUEST_ID_REUSED. */
     uint64_t steps; /* a checksum of what the user has asked for; 0: that of the command */
-    struct slice asked; /* all of that, encoded, for `same_steps`; empty: the command */
-    struct slice label; /* a few bytes that are stored with any outcome */
+    uint64_t operations; /* likewise, without guards and the ids of leases */
+    struct slice asked;  /* all of that, encoded, for `same_steps`; empty: the command */
+    struct slice label;  /* a few bytes that are stored with any outcome */
     /* Restates a refusal in the user's terms before it is recorded. It gets the request's `ctx`. */
     void (*explain)(void *ctx, struct txn_outcome *refusal);
 };
+
+static inline bool router_once_has_digest(const struct router_once *once) {
+    return once->fingerprint.len > 0 || once->same_steps;
+}
+
+/* Of operations, apart from their consent and the ids of their leases. Never 0. */
+uint64_t router_once_checksum(const struct txn_op *ops, uint32_t count);
 
 /* Of the run that has decided. */
 struct router_once_reply {
@@ -216,6 +226,7 @@ struct router_request {
     const struct router_hold_ends *hold_ends;
     /* WRITE: nobody else knows its request id, which only lets this router send it again. */
     bool has_private_id;
+    bool is_in_doubt; /* WRITE: the same command was submitted before, and its outcome is unknown */
     /* WRITE with a private id; not 0: its first attempt shares a group with the writes of this
      * sequence that come before the next flush, in their order. There the escrow adds of
      * `exact_ops`, a bit for each operation, lock their keys and count on the earlier writes. The
@@ -270,6 +281,7 @@ struct router_reply {
     uint64_t as_of;
     const struct txn_outcome *outcome; /* WRITE, OK: done or refused */
     bool released;         /* WRITE, OK: the router releases the claims of `claim_age` */
+    bool was_in_doubt;     /* WRITE, OK: a `replayed` outcome may be that of this very call */
     struct slice anchor;   /* WRITE, OK or UNKNOWN, from a router itself: for Status */
     struct slice hold_key; /* WRITE, OK: of the step or give-back that refused it, if known */
     const struct router_once_reply *once;  /* WRITE, OK; NULL: it has nothing to tell */

@@ -170,7 +170,9 @@ func TestValuesBeyondOneAnswer(t *testing.T) {
 func TestOutcomesAreKept(t *testing.T) {
 	add, key := steps{flotilla.Add("kept", 5, flotilla.AtMost(7))}, flotilla.IdempotencyKey("kept")
 	must(db.Write(ctx, add, key, flotilla.Result([]byte("receipt"))))
-	again := must(db.Write(ctx, steps{flotilla.Add("kept", 1)}, key))
+	equal(t, flotilla.ReasonOf(errorOf(db.Write(ctx, steps{flotilla.Add("kept", 1)}, key))),
+		"mismatch")
+	again := must(db.Write(ctx, append(steps{flotilla.IfAbsent("kept")}, add...), key))
 	equal(t, []any{again.Replayed, again.StepsDiffered, string(again.Result)},
 		"[true true receipt]")
 	equal(t, string(must(db.LookUp(ctx, "kept")).Result), "receipt")
@@ -187,8 +189,8 @@ func TestOutcomesAreKept(t *testing.T) {
 func TestAKeyWithAScopeIsFoundOnlyThere(t *testing.T) {
 	key, scope := flotilla.IdempotencyKey("scoped"), flotilla.Scope("scoped")
 	first := must(db.Write(ctx, steps{flotilla.Add("scoped", 5)}, key, scope))
-	again := must(db.Put(ctx, "scoped", nil, key, scope))
-	equal(t, []any{again.Replayed, again.StepsDiffered, again.Numbers}, "[true true [5]]")
+	again := must(db.Write(ctx, steps{flotilla.Add("scoped", 5)}, key, scope))
+	equal(t, []any{again.Replayed, again.StepsDiffered, again.Numbers}, "[true false [5]]")
 	equal(t, must(db.LookUpInScope(ctx, "scoped", "scoped")).Version, first.Version)
 	equal(t, must(db.LookUp(ctx, "scoped")) == nil, true)
 	equal(t, must(db.LookUpOf(ctx, "root", "scoped", "scoped")).Version, first.Version)

@@ -14,13 +14,13 @@ import (
 type Option func(*kv.WriteRequest)
 
 // IdempotencyKey names a call that you may repeat yourself, such as by its order number. A repeat
-// changes nothing, and gets the first outcome.
+// changes nothing, and gets the first outcome. A write with other operations is a mismatch.
 func IdempotencyKey(key string) Option {
 	return func(w *kv.WriteRequest) { w.IdempotencyKey = []byte(key) }
 }
 
 // Fingerprint says what was asked for under an IdempotencyKey, such as payer, payee and amount.
-// Another request under that key is then refused with ReasonMismatch.
+// It is compared in place of the operations. Give one to a transaction, whose writes may differ.
 func Fingerprint(request string) Option {
 	return func(w *kv.WriteRequest) { w.Fingerprint = []byte(request) }
 }

@@ -109,7 +109,10 @@ void router_call_finish(struct router_call *call, const struct router_reply *rep
 }
 
 void router_call_answer(struct router_call *call, const struct txn_outcome *outcome) {
-    router_call_finish(call, &(struct router_reply){.code = ROUTER_OK, .outcome = outcome});
+    const bool was_in_doubt = call->op == ROUTER_WRITE && router_call_part(call)->uncertain;
+    router_call_finish(call, &(struct router_reply){.code = ROUTER_OK,
+                                                    .outcome = outcome,
+                                                    .was_in_doubt = was_in_doubt});
 }
 
 static bool has_clients_id(const struct router_call *call) {

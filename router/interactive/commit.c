@@ -239,6 +239,7 @@ static void send_commit(struct router_txn *txn) {
         .command = &txn->command,
         .once = router_txn_has_key(txn) ? &txn->once : NULL,
         .hold_ends = router_txn_hold_end_count(txn) > 0 ? &txn->hold_ends->list : NULL,
+        .is_in_doubt = again,
         .claim_age = names_locks && !again ? txn->options.age : 0};
     router_txn_submit(txn, request, on_commit);
 }

@@ -10,7 +10,8 @@
  *    is absent. It is not recorded.
  * 5. A row is never changed. It is deleted when the window of request ids has passed.
  * 6. A run whose digest is not the row's is a mismatch, and hears nothing of the row. That includes
- *    a run that has a digest where the row has none, and the reverse.
+ *    a run that has a digest where the row has none, and the reverse. So is a write whose
+ *    operations are not the row's, if that has their checksum.
  * 7. A user's run first looks for a run of its key that was made in plaintext, unless placement has
  *    just said that there is none.
  *
@@ -54,6 +55,7 @@ struct run {
     struct slice owner;            /* of the row that it works on: the user, or nobody */
     struct slice command;          /* encoded, while it looks among the plaintext rows */
     struct router_once_record own; /* what it stores */
+    uint64_t operations;           /* the checksum that it needs in a row that has one; 0: any */
     uint32_t guard_count;
     void (*explain)(void *ctx, struct txn_outcome *refusal); /* as in router_once */
     step_fn *then;    /* gets the next reply, if that is OK */
@@ -193,13 +195,19 @@ static void ask_for_sums(struct run *run, const struct router_once_record *recor
     arena_done(&scratch);
 }
 
+/* Rule 6. */
+static bool is_mismatch(const struct run *run, const struct router_once_record *record) {
+    if (!slice_equal(record->digest, run->own.digest)) return true;
+    return run->operations != 0 && record->operations != 0 && run->operations != record->operations;
+}
+
 /* A reservation must not pass for the confirmation that was given the same key. */
 static void replay(struct run *run, const struct router_once_record *record, uint64_t version) {
     if (record->fence || record->kind != run->own.kind) {
         answer(run, &(struct txn_outcome){.result = TXN_REFUSED_REQUEST_ID_REUSED});
         return;
     }
-    if (!slice_equal(record->digest, run->own.digest)) {
+    if (is_mismatch(run, record)) {
         struct router_reply mismatch =
             router_mismatch_reply(router_once_record_outcome(record, version).result);
         mismatch.released = run->released;
@@ -403,7 +411,7 @@ static struct txn_command steps_of(const struct txn_command *command) {
 static struct slice digest_of(const struct router_once *once, const struct txn_command *steps,
                               struct arena *arena) {
     _Static_assert(ROUTER_ONCE_DIGEST_BYTES == SHA256_DIGEST_LENGTH, "a digest is not cut");
-    if (once->fingerprint.len == 0 && !once->same_steps) return SLICE_EMPTY;
+    if (!router_once_has_digest(once)) return SLICE_EMPTY;
     uint8_t *digest = arena_alloc(arena, ROUTER_ONCE_DIGEST_BYTES);
     struct buf input = {0};
     encode_u8(&input, once->same_steps ? 's' : 'f');
@@ -416,6 +424,16 @@ static struct slice digest_of(const struct router_once *once, const struct txn_c
     ASSERT(SHA256(input.data, input.len, digest));
     buf_done(&input);
     return slice_make(digest, ROUTER_ONCE_DIGEST_BYTES);
+}
+
+/* A repeat without operations claims nothing, and only asks for the first outcome. Any router
+ * compares, also one that has not heard of cluster version 11 yet. */
+static void bind_to_operations(struct run *run, const struct router_request *request) {
+    const struct txn_command *command = request->command;
+    const uint64_t given = request->once->operations;
+    const uint64_t checksum = given ? given : router_once_checksum(command->ops, command->op_count);
+    if (given || command->op_count > 0) run->operations = checksum;
+    if (router_has(run->router, FEATURE_COMPARED_OPERATIONS)) run->own.operations = checksum;
 }
 
 static struct run *run_new(struct router *router, const struct router_request *request) {
@@ -445,6 +463,7 @@ static struct run *run_new(struct router *router, const struct router_request *r
         .digest = digest_of(once, &steps, arena),
         .label = arena_copy(arena, once->label),
         .result = arena_copy(arena, once->result)};
+    if (!attempt && !router_once_has_digest(once)) bind_to_operations(run, request);
     run->told.label = run->own.label;
     run->guard_count = command->guard_count;
     run->explain = once->explain;
@@ -460,7 +479,7 @@ static enum router_code admit(struct router *router, const struct router_request
     if (router_once_check(request->once, &command, error) != STATUS_OK) return ROUTER_INVALID;
     enum router_code code = router_check_feature(router, FEATURE_IDEMPOTENCY_KEYS, error);
     if (code == ROUTER_INVALID) buf_printf(error, "; or use a request id");
-    if (code == ROUTER_OK && (request->once->fingerprint.len > 0 || request->once->same_steps))
+    if (code == ROUTER_OK && router_once_has_digest(request->once))
         code = router_check_feature(router, FEATURE_FINGERPRINTS, error);
     if (code == ROUTER_OK) code = router_check_plaintext_permit(router, request, error);
     return code;

@@ -9,6 +9,7 @@
 #define FLAG_FENCE 2U
 #define FLAG_ATTEMPT 4U
 #define FLAG_DIGEST 8U
+#define FLAG_OPERATIONS 16U
 
 struct slice router_once_row_key(struct arena *arena, struct slice user, struct slice key) {
     const uint8_t head[1 + SPREAD_BYTES] = {ROW_LETTER};
@@ -30,7 +31,8 @@ struct slice router_once_record_encode(struct arena *arena,
     encode_u8(&out,
               (uint8_t)((record->plaintext ? FLAG_PLAINTEXT : 0) |
                         (record->fence ? FLAG_FENCE : 0) | (record->attempt ? FLAG_ATTEMPT : 0) |
-                        (record->digest.len > 0 ? FLAG_DIGEST : 0)));
+                        (record->digest.len > 0 ? FLAG_DIGEST : 0) |
+                        (record->operations != 0 ? FLAG_OPERATIONS : 0)));
     encode_u8(&out, record->kind);
     encode_u64(&out, record->steps);
     encode_u8(&out, (uint8_t)record->refusal);
@@ -40,6 +42,7 @@ struct slice router_once_record_encode(struct arena *arena,
     encode_bytes(&out, record->label);
     encode_bytes(&out, record->result);
     buf_append(&out, record->digest);
+    if (record->operations != 0) encode_u64(&out, record->operations);
     struct slice bytes = arena_copy(arena, slice_from_buf(&out));
     buf_done(&out);
     return bytes;
@@ -67,8 +70,10 @@ bool router_once_record_decode(struct slice bytes, struct router_once_record *re
     record.label = decode_bytes(&in);
     record.result = decode_bytes(&in);
     if (flags & FLAG_DIGEST) record.digest = decode_fixed(&in, ROUTER_ONCE_DIGEST_BYTES);
+    if (flags & FLAG_OPERATIONS) record.operations = decode_u64(&in);
+    if ((flags & FLAG_OPERATIONS) && record.operations == 0) return false;
     if (!decoder_finished(&in) || format != FORMAT ||
-        flags > (FLAG_PLAINTEXT | FLAG_FENCE | FLAG_ATTEMPT | FLAG_DIGEST) ||
+        flags > (FLAG_PLAINTEXT | FLAG_FENCE | FLAG_ATTEMPT | FLAG_DIGEST | FLAG_OPERATIONS) ||
         !is_recorded(refusal) || index >= TXN_ATTEMPT_PARTS_MAX ||
         record.request_id.len > TXN_REQUEST_ID_BYTES_MAX ||
         record.result.len > ROUTER_ONCE_RESULT_BYTES_MAX)

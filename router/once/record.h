@@ -1,9 +1,10 @@
 /* The record of an idempotency key is a reserved row (txn/reserved.h). Since cluster version 6.
  *
  *   name   'k' ‖ 2 bytes of a checksum of the rest ‖ user (bytes) ‖ idempotency key
- *   value  format u8 (1) ‖ flags u8 (bit 0: plaintext, 1: fence, 2: attempt, 3: digest) ‖
- *          kind u8 ‖ steps u64 ‖ refusal u8 ‖ index varint ‖ number zigzag ‖ request id (bytes) ‖
- *          label (bytes) ‖ result (bytes) ‖ with bit 3: digest
+ *   value  format u8 (1) ‖ flags u8 (bit 0: plaintext, 1: fence, 2: attempt, 3: digest,
+ *          4: operations) ‖ kind u8 ‖ steps u64 ‖ refusal u8 ‖ index varint ‖ number zigzag ‖
+ *          request id (bytes) ‖ label (bytes) ‖ result (bytes) ‖ with bit 3: digest ‖
+ *          with bit 4, since cluster version 11: operations u64, not 0
  *   digest SHA-256('f' ‖ fingerprint), or SHA-256('s' ‖ encoded steps). Since cluster version 7;
  *          released routers cannot read such a record, and ask for an upgrade.
  *
@@ -29,6 +30,7 @@ struct router_once_record {
     struct slice request_id; /* whose record has the sums of the adds; empty: there are none */
     struct slice label, result;
     struct slice digest; /* empty: the run had neither a fingerprint nor `same_steps` */
+    uint64_t operations; /* their checksum; 0: a repeat may have others */
 };
 
 /* The reserved key. `user` is empty for root and for plaintext callers. */

@@ -3,10 +3,12 @@
  *
  * 1. A first run, and a faithful repeat, is one write and nothing else.
  * 2. A repeat whose fingerprint is not the record's is refused by the range, and changes nothing.
- *    It then reads the record. If the digests are the same, it tells the first outcome after all.
+ *    It then reads the record. Unless that is a mismatch, it tells the first outcome after all.
  * 3. A user's run first looks at the record of the nameless id, by the rules of once.c.
  * 4. An attempt of a transaction is such a run too. Its conflict leaves a provisional record
  *    (txn/attempt.h), which tells of no run, and which only another attempt can replace.
+ * 5. An attempt that was sent twice, and finds a record with its own writes and its own nonce that
+ *    is newer than its snapshot, is the first run.
  *
  *   [a user's: fence ─ was there ─▶ read nameless] ─▶ write ─ done, refused ──────▶ answer
  *                                        │              └─ id reused ─▶ read own ─▶ replay
@@ -26,18 +28,13 @@
 #include "router/metrics.h"
 #include "router/once/once.h"
 #include "router/once/record.h"
+#include "router/once/scoped_fingerprint.h"
 #include "router/reply_text.h"
 #include "txn/attempt.h"
 #include "txn/request_record.h"
-#include "txn/safeguards.h"
 #include "txn/status_probe.h"
 
 #define ID_BYTES 16U
-#define DIGEST_BYTES 6U
-#define DIGEST_SHIFT 16U
-#define PLAINTEXT_BIT 0x8000U
-#define STEPS_MASK 0x7fffU
-#define FENCE_FINGERPRINT (UINT64_C(1) << DIGEST_SHIFT)
 #define STACK_OPS_MAX 16U
 #define ADVICE "; retry with the same idempotency key and scope"
 
@@ -59,15 +56,17 @@ struct run {
     uint64_t deadline_us;
     struct account *account;
     enum txn_priority priority;
-    bool is_admitted, narrowed;
+    bool is_admitted, narrowed, is_in_doubt;
     uint64_t claim_age;
 
     bool is_look_up, is_attempt;
     bool met_conflict;             /* the record that it has read last is provisional */
     struct id own_id, nameless_id; /* the second only if it looks among plaintext runs */
-    uint64_t fingerprint;
-    struct buf command; /* encoded, and charged to the router, while it looks among those */
-    step_fn *then;      /* gets the next reply, if that is OK */
+    struct router_scoped_fingerprint fingerprint;
+    uint32_t cluster_version; /* when it began */
+    uint64_t snapshot;        /* of an attempt; 0: it has read nothing */
+    struct buf command;       /* encoded, and charged to the router, while it looks among those */
+    step_fn *then;            /* gets the next reply, if that is OK */
     record_fn *with_record;
     uint8_t bytes[];
 };
@@ -79,23 +78,19 @@ uint32_t router_scoped_op(const struct txn_command *command, struct slice scope)
     return index;
 }
 
-/* ---- ids and fingerprints ---- */
-
-static void hash(const struct slice *pieces, size_t count, uint8_t ret_hash[SHA256_DIGEST_LENGTH]) {
-    SHA256_CTX state;
-    ASSERT(SHA256_Init(&state));
-    for (size_t i = 0; i < count; i++)
-        ASSERT(SHA256_Update(&state, pieces[i].data, pieces[i].len));
-    ASSERT(SHA256_Final(ret_hash, &state));
-}
+/* ---- ids ---- */
 
 static struct id id_of(struct slice user, struct slice key) {
     ASSERT_CMP(user.len, <=, UINT8_MAX);
     const uint8_t head[] = {'k', (uint8_t)user.len};
-    const struct slice pieces[] = {slice_make(head, sizeof(head)), user, key};
     uint8_t whole[SHA256_DIGEST_LENGTH];
+    SHA256_CTX state;
+    ASSERT(SHA256_Init(&state));
+    ASSERT(SHA256_Update(&state, head, sizeof(head)));
+    ASSERT(SHA256_Update(&state, user.data, user.len));
+    ASSERT(SHA256_Update(&state, key.data, key.len));
+    ASSERT(SHA256_Final(whole, &state));
     struct id id;
-    hash(pieces, 3, whole);
     memcpy(id.bytes, whole, sizeof(id.bytes));
     return id;
 }
@@ -104,45 +99,8 @@ static struct slice id_slice(const struct id *id) {
     return slice_make(id->bytes, sizeof(id->bytes));
 }
 
-/* It does not depend on the key, so trying many keys brings nobody closer to a collision. */
-static uint64_t digest_of(const struct router_once *once, const struct txn_command *steps) {
-    if (once->fingerprint.len == 0 && !once->same_steps) return 0;
-    struct buf encoded = {0};
-    struct slice pieces[] = {SLICE_LITERAL("f"), once->fingerprint};
-    if (once->same_steps) {
-        txn_command_encode(&encoded, steps);
-        pieces[0] = SLICE_LITERAL("s");
-        pieces[1] = slice_from_buf(&encoded);
-    }
-    uint8_t whole[SHA256_DIGEST_LENGTH];
-    uint64_t digest = 0;
-    hash(pieces, 2, whole);
-    for (uint32_t i = 0; i < DIGEST_BYTES; i++)
-        digest |= (uint64_t)whole[i] << (8 * i);
-    buf_done(&encoded);
-    return digest;
-}
-
-/* It is neither 0 nor that of a provisional record (txn/attempt.c). */
-static uint64_t fingerprint_of(const struct router *router, const struct router_request *request) {
-    struct arena arena = {0};
-    const struct txn_command command = txn_command_without_consent(*request->command, &arena);
-    /* What an attempt has read differs from run to run, so only its operations count. */
-    const struct txn_command steps = {
-        .guard_count = txn_command_is_attempt(&command) ? 0 : command.guard_count,
-        .guards = command.guards,
-        .op_count = command.op_count,
-        .ops = command.ops};
-    bool plaintext = router->config.plaintext && request->user.len == 0;
-    const uint64_t fingerprint = digest_of(request->once, &steps) << DIGEST_SHIFT |
-                                 (plaintext ? PLAINTEXT_BIT : 0) |
-                                 (1 + txn_command_fingerprint_of(&steps) % (STEPS_MASK - 1));
-    arena_done(&arena);
-    return fingerprint;
-}
-
 static bool is_fence(const struct txn_request_record *record) {
-    return record->fingerprint == FENCE_FINGERPRINT;
+    return record->fingerprint == ROUTER_SCOPED_FENCE;
 }
 
 /* ---- the end ---- */
@@ -230,7 +188,7 @@ static void read_record(struct run *run, const struct id *id, record_fn *then) {
 
 static void replay(struct run *run, const struct txn_request_record *record) {
     struct txn_outcome outcome = record->outcome;
-    uint64_t difference = record->fingerprint ^ run->fingerprint;
+    const enum router_scoped_match match = router_scoped_compare(&run->fingerprint, record);
     outcome.replayed = true;
     outcome.other_attempt = run->is_attempt;
     if (run->is_look_up) {
@@ -238,11 +196,11 @@ static void replay(struct run *run, const struct txn_request_record *record) {
         answer(run, &outcome, false);
     } else if (is_fence(record)) {
         answer(run, &(struct txn_outcome){.result = TXN_REFUSED_REQUEST_ID_REUSED}, false);
-    } else if (difference >> DIGEST_SHIFT != 0) {
+    } else if (match == SCOPED_MISMATCH) {
         const struct router_reply mismatch = router_mismatch_reply(outcome.result);
         finish(run, &mismatch);
     } else {
-        answer(run, &outcome, (difference & STEPS_MASK) != 0);
+        answer(run, &outcome, match == SCOPED_OTHER_STEPS);
     }
 }
 
@@ -266,19 +224,28 @@ static void on_first_record(struct run *run, const struct txn_request_record *re
 
 /* ---- the write ---- */
 
+/* Rule 5. A record with the same fingerprint has this attempt's nonce too. */
+static bool has_found_itself(const struct run *run, const struct router_reply *reply) {
+    const struct txn_outcome *outcome = reply->outcome;
+    if (run->fingerprint.nonce == 0 || !outcome->replayed || outcome->other_attempt) return false;
+    if (outcome->result == TXN_DONE && outcome->commit_ts <= run->snapshot) return false;
+    return reply->was_in_doubt || run->is_in_doubt;
+}
+
 /* The range replays to an attempt without comparing digests. */
 static void on_written(struct run *run, const struct router_reply *reply) {
-    if (reply->outcome->result == TXN_REFUSED_REQUEST_ID_REUSED ||
-        (run->is_attempt && reply->outcome->replayed))
+    struct txn_outcome outcome = *reply->outcome;
+    if (has_found_itself(run, reply)) outcome.replayed = false;
+    if (outcome.result == TXN_REFUSED_REQUEST_ID_REUSED || (run->is_attempt && outcome.replayed))
         read_record(run, &run->own_id, on_first_record);
     else
-        answer(run, reply->outcome, false);
+        answer(run, &outcome, false);
 }
 
 /* The command's anchor is the scope. */
 static void send_anchored(struct run *run, struct txn_command command) {
     command.request_id = id_slice(&run->own_id);
-    command.fingerprint = run->fingerprint;
+    command.fingerprint = router_scoped_fingerprint_encode(&run->fingerprint, run->cluster_version);
     command.short_lived = false;
     submit(run,
            &(struct router_request){
@@ -328,7 +295,7 @@ static void send_kept_write(struct run *run) {
 
 /* A run of root at a server that requires TLS has the nameless id too, but is nobody else's. */
 static void on_nameless_record(struct run *run, const struct txn_request_record *record) {
-    if (record && (record->fingerprint & PLAINTEXT_BIT))
+    if (record && router_scoped_is_plaintext(record))
         replay(run, record);
     else if (run->is_look_up)
         read_record(run, &run->own_id, on_looked_up);
@@ -347,7 +314,7 @@ static void on_fenced(struct run *run, const struct router_reply *reply) {
 static void raise_fence(struct run *run) {
     struct txn_status_probe probe;
     txn_status_probe_init(&probe, id_slice(&run->nameless_id), run->scope, false);
-    probe.command.fingerprint = FENCE_FINGERPRINT;
+    probe.command.fingerprint = ROUTER_SCOPED_FENCE;
     submit(run, &(struct router_request){.op = ROUTER_WRITE, .command = &probe.command}, on_fenced);
 }
 
@@ -386,9 +353,15 @@ static struct run *run_new(struct router *router, const struct router_request *r
     if (user.len > 0) memcpy(run->bytes, user.data, user.len);
     memcpy(run->bytes + user.len, scope.data, scope.len);
     if (run->is_look_up) return run;
-    run->fingerprint = fingerprint_of(router, request);
+    run->cluster_version = router_cluster_version(router);
+    run->fingerprint = router_scoped_fingerprint_of(
+        request, router->config.plaintext && user.len == 0, run->cluster_version);
     run->is_attempt = txn_command_is_attempt(request->command);
-    if (run->is_attempt) run->claim_age = request->claim_age;
+    if (!run->is_attempt) return run;
+    const uint64_t snapshot = request->command->guards[0].version;
+    run->snapshot = snapshot == UINT64_MAX ? 0 : snapshot;
+    run->claim_age = request->claim_age;
+    run->is_in_doubt = request->is_in_doubt;
     return run;
 }
 

@@ -8,12 +8,7 @@
  *   request id   the first 16 bytes of SHA-256('k' ‖ length of the user u8 ‖ user ‖ key). The user
  *                is empty for root and for plaintext callers. The id that a user gives is made
  *                longer than that (rpc/kv/kv_request_ids.c), so no user can name this one.
- *   fingerprint  bits 16 to 63: the *digest*, which is the first 6 bytes, little-endian, of
- *                  SHA-256('f' ‖ fingerprint) or SHA-256('s' ‖ encoded steps), or 0 with neither
- *                bit 15: the run had no user, and its server accepted plaintext
- *                bits 0 to 14: 1 + the checksum of the steps modulo 0x7ffe; 0 in a fence
- *
- * A *fence* tells of no run: a user has the key, and plaintext runs must stay out. */
+ *   fingerprint  see scoped_fingerprint.h */
 #ifndef FLOTILLA_ROUTER_ONCE_SCOPED_H
 #define FLOTILLA_ROUTER_ONCE_SCOPED_H
 

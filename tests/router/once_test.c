@@ -41,6 +41,7 @@ static struct router_once_record random_record(struct prng *prng) {
     record.label = slice_make(filler + 1, prng_below(prng, 20));
     record.result = slice_make(filler, prng_below(prng, sizeof(filler) + 1));
     if (bits & 32) record.digest = slice_make(filler + 2, ROUTER_ONCE_DIGEST_BYTES);
+    if (bits & 64) record.operations = prng_next(prng) | 1;
     return record;
 }
 
@@ -56,7 +57,8 @@ Test(router_once, a_record_comes_back_whole_or_not_at_all) {
         cr_assert_eq(range_erasure_has_result(router_once_row_key(&arena, S(""), S("x")), bytes),
                      in.result.len > 0);
         cr_assert(out.plaintext == in.plaintext && out.fence == in.fence &&
-                  out.attempt == in.attempt && out.kind == in.kind && out.steps == in.steps);
+                  out.attempt == in.attempt && out.kind == in.kind && out.steps == in.steps &&
+                  out.operations == in.operations);
         cr_assert(out.refusal == in.refusal && out.index == in.index && out.number == in.number);
         cr_assert(slice_equal(out.request_id, in.request_id) && slice_equal(out.label, in.label) &&
                   slice_equal(out.result, in.result) && slice_equal(out.digest, in.digest));

@@ -56,7 +56,7 @@ export interface Repeat {
 export interface OnceOptions extends RepeatOptions {
   /**
    * Such as an order number, if you may repeat the call yourself. A repeat gets the first outcome
-   * and `result`. Give a `fingerprint` too, or any request counts as a repeat.
+   * and `result`. A write with other operations is a mismatch, unless both have one `fingerprint`.
    */
   idempotencyKey?: Data;
   /** Up to 1,024 bytes that are stored under `idempotencyKey` if the write is done. */

@@ -187,6 +187,7 @@ static void receive_outcome(struct coordinator_forwards *forwards, uint64_t node
         router->logical_ts = max_u64(router->logical_ts, reply->outcome.commit_ts);
         forwards->decided_sent_us = max_u64(forwards->decided_sent_us, client->forward.sent_us);
         router_admit_hear_forwarded(client->call, client->forward.sent_us);
+        router_call_part(client->call)->uncertain = false;
         router_call_answer(client->call, &reply->outcome);
     } else if (reply->kind == RANGE_FORWARD_RETURNED) {
         metric_add(&metric_router_forwards_returned_total, 1);

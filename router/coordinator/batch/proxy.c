@@ -164,11 +164,13 @@ static void on_write_end(void *ctx, const struct router_reply *reply) {
     struct forwarded_write *forwarded = ctx;
     struct coordinator_proxy *proxy = &forwarded->source->coordinator->proxy;
     struct range_forward_message reported = {.kind = RANGE_FORWARD_RETURNED, .id = forwarded->id};
-    if (reply->code == ROUTER_OK) {
+    /* Such a write's own router must know of the doubt, and then finds the same outcome. */
+    const bool is_ambiguous = reply->was_in_doubt && reply->outcome->replayed;
+    if (reply->code == ROUTER_OK && !is_ambiguous) {
         reported.kind = RANGE_FORWARD_DECIDED;
         reported.outcome = *reply->outcome;
         metric_add(&metric_router_gathered_total, 1);
-    } else if (reply->code == ROUTER_UNKNOWN) {
+    } else if (reply->code == ROUTER_UNKNOWN || is_ambiguous) {
         reported.kind = RANGE_FORWARD_UNKNOWN;
     }
     reply_to(forwarded->source, &reported);

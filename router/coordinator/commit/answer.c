@@ -56,11 +56,13 @@ void coordinator_client_answer(struct router_transaction *transaction) {
     struct coordinator_client *client = transaction->client;
     if (transaction->batch) coordinator_batch_answer(transaction);
     if (!client) return;
-    if (transaction->outcome)
+    if (transaction->outcome) {
+        router_call_part(client->call)->uncertain = client->was_uncertain;
         router_call_answer(dismiss(client), transaction->outcome);
-    else if (transaction->commit_ts > 0 && !client->call->has_request_id)
+    } else if (transaction->commit_ts > 0 && !client->call->has_request_id) {
         router_call_abandon(dismiss(client),
                             SLICE_LITERAL("the write was done, and its results were lost"));
+    }
 }
 
 /* The write fails if a stalled range is still silent. A withdrawn question is no reason to. */

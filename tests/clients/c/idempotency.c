@@ -10,8 +10,10 @@ static void expect_report(bool replayed, bool steps_differed, const char *result
 }
 
 Test(idempotency, a_repeat_with_another_key_writes_nothing) {
-    struct flotilla_write_options options = {
-        .size = sizeof(options), .idempotency_key = T("journal"), .result = T("first")};
+    struct flotilla_write_options options = {.size = sizeof(options),
+                                             .idempotency_key = T("journal"),
+                                             .result = T("first"),
+                                             .fingerprint = T("50")};
     struct flotilla_row row;
     OK(flotilla_put(db, T("journal/1"), T("50"), &options));
     expect_report(false, false, "first");
@@ -29,10 +31,10 @@ Test(idempotency, a_repeated_reservation_returns_the_first_hold) {
         .size = sizeof(options), .idempotency_key = T("order"), .result = T("held")};
     struct flotilla_command *command = flotilla_command_new();
     int64_t holds[2];
+    flotilla_command_add(command, T("keyed/seats"), -1, NULL);
     for (int run = 0; run < 2; run++) {
-        flotilla_command_add(command, T("keyed/seats"), -1, NULL);
         OK(flotilla_hold_reserve(db, 600000, command, &options, &holds[run]));
-        expect_report(run > 0, run > 0, "held");
+        expect_report(run > 0, false, "held");
     }
     cr_assert_eq(holds[0], holds[1]);
     OK(flotilla_hold_release(db, holds[0], 0));

@@ -154,8 +154,8 @@ Test(ledger, a_key_with_a_scope_is_found_only_there) {
         .size = sizeof(options), .idempotency_key = T("fee"), .scope = T("fees")};
     enum flotilla_outcome outcome;
     OK(flotilla_write(db, add("fees", "5", NULL), &options));
-    OK(flotilla_write(db, add("fees", "6", NULL), &options));
-    cr_assert(flotilla_last(db)->replayed && flotilla_last(db)->steps_differed);
+    EXPECT(flotilla_write(db, add("fees", "6", NULL), &options), FLOTILLA_REFUSED);
+    cr_assert_eq(flotilla_last(db)->refusal, FLOTILLA_REFUSAL_MISMATCH);
     OK(flotilla_look_up_in_scope(db, T("fee"), T("fees"), 0, &outcome));
     cr_assert_eq(outcome, FLOTILLA_OUTCOME_DONE);
     OK(flotilla_look_up_of(db, "root", T("fee"), T("fees"), 0, &outcome));

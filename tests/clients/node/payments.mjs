@@ -5,7 +5,7 @@ import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 
 import {
-  add, Client, Conflict, insert, Invalid, put, Unknown,
+  add, Client, Conflict, ifExists, insert, Invalid, put, Unknown,
 } from "../../../clients/node/dist/index.js";
 import { Attempt } from "../../../clients/node/dist/transaction.js";
 
@@ -102,7 +102,8 @@ withAccounts("a part is confirmed once", async ({ db, key, payee, balances, rese
 withAccounts("a handler pays once, whatever it sends", async ({ db, key, balances }) => {
   const runs = await Promise.all([1, 2, 3].map(() => db.lock(`${key}/lock`, ({ guard }) => {
     const result = `journal/${randomUUID()}`;
-    return db.write([guard, add(key, -50), insert(result, "50")], { idempotencyKey: key, result });
+    return db.write([guard, add(key, -50), insert(result, "50")],
+      { idempotencyKey: key, fingerprint: "50", result });
   })));
   const first = runs.find(({ replayed }) => !replayed);
   const repeat = { ...first, replayed: true, stepsDiffered: true };
@@ -114,8 +115,9 @@ withAccounts("a refusal is final", async ({ db, key, payee, pay }) => {
   const options = { idempotencyKey: key };
   await assert.rejects(db.write([add(key, -200, { minimum: 0 })], options),
     { reason: "bound", key: Buffer.from(key), replayed: false });
-  await assert.rejects(db.put(payee, "1", options),
+  await assert.rejects(db.write([ifExists(key), add(key, -200, { minimum: 0 })], options),
     { reason: "bound", key: undefined, replayed: true, stepsDiffered: true });
+  await assert.rejects(db.put(payee, "1", options), { reason: "mismatch" });
   for (const body of [pay, () => assert.fail()]) {
     await assert.rejects(db.transact(body, options), { reason: "bound", replayed: true });
   }

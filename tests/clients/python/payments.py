@@ -109,7 +109,7 @@ class Keys(Case):
         def handler(_):
             entry = f"journal/{uuid.uuid4()}"
             return self.db.write(add(self.key, -50), insert(entry, "50"), idempotency_key=self.key,
-                                 result=entry)
+                                 fingerprint="50", result=entry)
 
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             runs = list(pool.map(handler, range(8)))
@@ -127,7 +127,10 @@ class Keys(Case):
     def test_a_refusal_is_final(self):
         first = self.refusal(self.db.write, add(self.key, -200, minimum=0),
                              idempotency_key=self.key)
-        again = self.refusal(self.db.put, self.payee, "1", idempotency_key=self.key)
+        other = self.refusal(self.db.put, self.payee, "1", idempotency_key=self.key)
+        self.assertEqual(other.reason, "mismatch")
+        again = self.refusal(self.db.write, flotilla.if_exists(self.key),
+                             add(self.key, -200, minimum=0), idempotency_key=self.key)
         self.assertEqual([(error.reason, error.key, error.replayed, error.steps_differed)
                           for error in (first, again)],
                          [("bound", self.key.encode(), False, False), ("bound", None, True, True)])

@@ -55,7 +55,7 @@ class Keys(unittest.TestCase):
         def pay(number):
             return self.write(b"journal", add(b"a/cash", -50),
                               {"key": b"z/journal/%d" % number, "insert": b"50"},
-                              result=b"%d" % number)
+                              result=b"%d" % number, fingerprint=b"50")
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             answers = list(pool.map(pay, range(8)))
         self.c.admin("range", "split", "--key", "z/journal/4")
@@ -121,13 +121,15 @@ class Keys(unittest.TestCase):
         self.assertFalse(reserve(b"order", -2).write.steps_differed)
         self.assertEqual(confirm(hold, b"order").write.refusal, self.kv.REFUSAL_REQUEST_ID_REUSED)
         self.assertFalse(confirm(hold, b"sale", result=b"sold").write.replayed)
-        again = confirm(hold, b"sale", operations=[add(b"seats", -1)])
+        self.assertEqual(confirm(hold, b"sale", operations=[add(b"seats", -1)]).write.refusal,
+                         self.kv.REFUSAL_MISMATCH)
+        again = confirm(hold, b"sale")
         self.assertEqual((again.result, again.lease.id, again.write.result),
                          (again.DONE, hold, b"sold"))
-        again = reserve(b"order", -3)
-        self.assertEqual((again.lease.id, again.state, again.write.steps_differed),
-                         (hold, self.kv.HOLD_STATE_CONFIRMED, True))
-        self.assertEqual(self.shell("hold", "reserve", "1m", "--add", "seats -4",
+        self.assertEqual(reserve(b"order", -3).write.refusal, self.kv.REFUSAL_MISMATCH)
+        again = reserve(b"order", -2)
+        self.assertEqual((again.lease.id, again.state), (hold, self.kv.HOLD_STATE_CONFIRMED))
+        self.assertEqual(self.shell("hold", "reserve", "1m", "--add", "seats -2",
                                     "--idempotency-key", "order"), f"{hold:016x}\n")
         for guards in [], [{"key": b"seats", "exists": True}]:
             self.assertEqual(confirm(hold, b"late", guards=guards).result, again.NOT_FOUND)
@@ -187,9 +189,10 @@ class Keys(unittest.TestCase):
         repeat, mismatch = (kv.REFUSAL_NONE, True, b"paid"), (kv.REFUSAL_MISMATCH, False, b"")
         cases = [(fifty, 500, {"fingerprint": b"500"}, mismatch), (fifty, 49, fifty, repeat),
                  (same, 500, same, mismatch), (same, 50, same, repeat), (fifty, 50, same, mismatch),
-                 (fifty, 500, {}, mismatch), ({}, 500, fifty, mismatch)]
+                 (fifty, 500, {}, mismatch), ({}, 500, fifty, mismatch), ({}, 50, {}, repeat)]
         for pay in write, attempt, transact, reserve, confirm:
-            for number, (first, amount, second, wanted) in enumerate(cases):
+            other_amount = {}, 500, {}, repeat if pay in (attempt, transact) else mismatch
+            for number, (first, amount, second, wanted) in enumerate([*cases, other_amount]):
                 with self.subTest(pay=pay.__name__, case=number):
                     key = b"%s-%d" % (pay.__name__.encode(), number)
                     self.assertEqual(pay(key, 50, **first).result, b"paid")
@@ -239,8 +242,9 @@ class Keys(unittest.TestCase):
                          r"^till\t5\nresult: paid\ndone: version \d+, idempotency key shell\n$")
         self.assertRegex(self.shell("txn", *key, text="add till 7\nresult twice\ncommit\n"),
                          "^result: paid\ncommitted by an earlier attempt with other steps")
-        told = json.loads(self.shell("delete", "till", "--json", *key))
-        self.assertEqual((told["result"], told["steps_differed"]), ("paid", True))
+        told = json.loads(self.shell("write", "--add", "till 5", "--json", *key))
+        self.assertEqual((told["result"], told["steps_differed"]), ("paid", False))
+        self.assertIn("which was done", self.shell("delete", "till", *key, code=1))
         self.assertEqual(self.get(b"till"), b"5")
 
 

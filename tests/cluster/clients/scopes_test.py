@@ -86,9 +86,9 @@ class Scopes(unittest.TestCase):
 
     def test_an_inserted_row_may_be_the_scope_and_may_go(self) -> None:
         row = {"key": b"z/order", "insert": b""}
-        first = self.write(b"order", b"z/order", add(b"a/sold", 1), row)
+        first = self.write(b"order", b"z/order", add(b"a/sold", 1), row, fingerprint=b"1")
         self.store.Delete(self.kv.DeleteRequest(key=b"z/order"), timeout=30)
-        again = self.write(b"order", b"z/order", {"key": b"z/order", "put": b""})
+        again = self.write(b"order", b"z/order", {"key": b"z/order", "put": b""}, fingerprint=b"1")
         self.assertEqual((again.replayed, again.version), (True, first.version))
         self.assertEqual(self.look_up(b"order", b"z/order").outcome.version, first.version)
 
@@ -98,7 +98,8 @@ class Scopes(unittest.TestCase):
         repeat, mismatch = (self.kv.REFUSAL_NONE, True), (self.kv.REFUSAL_MISMATCH, False)
         cases = [(fifty, 500, {"fingerprint": b"500"}, mismatch), (fifty, 49, fifty, repeat),
                  (same, 500, same, mismatch), (same, 50, same, repeat), (fifty, 50, same, mismatch),
-                 (fifty, 50, {}, mismatch), ({}, 50, fifty, mismatch), ({}, 500, {}, repeat)]
+                 (fifty, 50, {}, mismatch), ({}, 50, fifty, mismatch), ({}, 500, {}, mismatch),
+                 ({}, 50, {}, repeat)]
         for number, (first, amount, second, wanted) in enumerate(cases):
             with self.subTest(case=number):
                 key = b"a/case-%d" % number

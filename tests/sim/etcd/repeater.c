@@ -145,13 +145,18 @@ static void hear(const struct run *run, const struct router_reply *reply) {
                    txn_result_text(verdict.result));
 }
 
-/* Exactly the runs with another fingerprint than the decider's have heard of a mismatch. */
+/* No two runs have the same operations, which count between writes without a fingerprint. */
+static bool is_mismatch(const struct run *run, const struct run *decider) {
+    const bool compares = run->fingerprint == 0 && run->form < ATTEMPT && decider->form < ATTEMPT;
+    return run->fingerprint != decider->fingerprint || (compares && run != decider);
+}
+
 static void settle_payment(struct repeater *repeater) {
     const struct verdict *verdict = &repeater->verdict;
     for (const struct run *run = repeater->runs; run < repeater->runs + RUNS; run++) {
         bool mismatched = repeater->mismatched >> run->number & 1;
         if (verdict->decider >= RUNS ||
-            mismatched != (run->fingerprint != repeater->runs[verdict->decider].fingerprint))
+            mismatched != is_mismatch(run, &repeater->runs[verdict->decider]))
             sim_broken(repeater->sim, RULE_SAME, "run %u of %s is %s mismatch of run %u",
                        run->number, repeater->key, mismatched ? "a" : "no", verdict->decider);
     }

@@ -35,6 +35,9 @@ struct run {
     uint8_t number;
     enum form form;
     uint8_t fingerprint; /* 0: none */
+    bool is_attempt;     /* of a transaction that has read nothing */
+    bool has_failed;     /* so it was sent again */
+    bool is_replayed;    /* as it was told */
     bool looks_up;       /* it has been answered */
 };
 
@@ -94,7 +97,8 @@ static void begin_payment(struct scoped_payer *payer) {
     for (struct run *run = payer->runs; run < payer->runs + RUNS; run++) {
         run->form = (enum form)prng_below(&sim->prng, FORMS);
         run->fingerprint = (uint8_t)(payer->payments % 2 * prng_below(&sim->prng, 3));
-        run->looks_up = false;
+        run->is_attempt = run->form != TRANSFER_WITH_FAILING_GUARD && sim_chance(sim, 300);
+        run->looks_up = run->has_failed = false;
         later(payer, &run->timer, sim_chance(sim, 700) ? 1 : PAUSE_US);
     }
 }
@@ -128,6 +132,7 @@ static void on_written(struct run *run, const struct router_reply *reply) {
         payer->mismatched |= 1U << run->number;
     } else {
         hear(run, reply->outcome);
+        run->is_replayed = reply->outcome->replayed;
         if (!reply->once->steps_differed) payer->has_first_steps |= 1U << run->number;
     }
     run->looks_up = true;
@@ -142,6 +147,7 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
         end_run(payer);
     } else if (reply->code != ROUTER_OK) {
         ASSERT_CMP(reply->code, !=, ROUTER_INVALID);
+        run->has_failed |= !run->looks_up;
         later(payer, &run->timer, PAUSE_US);
     } else if (!run->looks_up) {
         on_written(run, reply);
@@ -184,6 +190,12 @@ static void send_run(struct sim *sim, struct sim_timer *timer) {
                                   .op_count = run->form == TRANSFER_WITH_ORDER ? 3 : 2,
                                   .ops = ops};
     if (run->form == DEBIT) command = (struct txn_command){.op_count = 1, .ops = &ops[1]};
+    struct txn_guard anchor = {.kind = TXN_GUARD_ANCHOR, .key = ops[2].key, .version = UINT64_MAX};
+    if (run->is_attempt) {
+        command.request_id = anchor.key;
+        command.guard_count = 1;
+        command.guards = &anchor;
+    }
     struct router_once once = {.key = slice_from_text(key), .scope = ops[1].key};
     struct router_request request = {.op = ROUTER_GET, .once = &once};
     if (!run->looks_up) {
@@ -205,8 +217,13 @@ static bool explains_payment(const struct run *first, const int64_t changes[ACCO
     if (first->form == TRANSFER_WITH_FAILING_GUARD) result = TXN_REFUSED_GUARD;
     int64_t amount = result == TXN_DONE ? first->number + 1 : 0;
     uint32_t mismatched = 0;
-    for (const struct run *run = payer->runs; run < payer->runs + RUNS; run++)
-        if (run->fingerprint != first->fingerprint) mismatched |= 1U << run->number;
+    for (const struct run *run = payer->runs; run < payer->runs + RUNS; run++) {
+        const bool compares = run->fingerprint == 0 && !run->is_attempt && !first->is_attempt;
+        if (run->fingerprint != first->fingerprint || (compares && run != first))
+            mismatched |= 1U << run->number;
+    }
+    /* Only the caller's own repeat may call a transaction's first run replayed. */
+    if (first->is_attempt && !first->has_failed && first->is_replayed) return false;
     return (payer->has_first_steps >> first->number & 1) && payer->outcome.result == result &&
            payer->mismatched == mismatched && changes[FROM] == -amount &&
            changes[TO] == (first->form == DEBIT ? 0 : amount);
