@@ -87,7 +87,7 @@ class BoxOffice:
         return 0
 
     def pay(self, buyer: Buyer, seats: int) -> int:
-        """Every attempt names another ticket, so only the idempotency key makes it a repeat."""
+        """Every attempt names another ticket, so only the fingerprint makes it a repeat."""
         kv = self.kv
 
         def request() -> Any:
@@ -96,6 +96,7 @@ class BoxOffice:
                 id=buyer.hold,
                 keep=[kv.Amount(key=SEATS, delta=-seats)] if seats < buyer.wants else [],
                 write=kv.WriteRequest(idempotency_key=b"pay-%d" % buyer.number,
+                                      fingerprint=b"%d seats" % seats,
                                       operations=[kv.Operation(key=name, insert=b"%d" % seats)]))
         answer = answer_of(self.store.ConfirmHold, request)
         assert answer.result in (kv.LeaseResponse.DONE, kv.LeaseResponse.NOT_FOUND), str(answer)

@@ -133,7 +133,7 @@ class Fingerprints(Case):
         self.assertEqual(self.balances(), [98, 0])
 
     def test_a_key_with_a_scope_is_found_only_there(self):
-        db, once = self.db, {"idempotency_key": self.key, "scope": self.key}
+        db, once = self.db, {"idempotency_key": self.key, "scope": self.key, "fingerprint": "5"}
         first = db.write(add(self.payee, 5), add(self.key, -5), **once)
 
         async def repeat():
@@ -141,7 +141,7 @@ class Fingerprints(Case):
                 return await other.put(self.key, "0", **once), await other.delete(self.key, **once)
         for again in asyncio.run(repeat()):
             self.assertEqual((again.version, again.steps_differed), (first.version, True))
-        self.assertEqual(self.refusal(db.delete, self.key, fingerprint="5", **once).reason,
+        self.assertEqual(self.refusal(db.delete, self.key, **{**once, "fingerprint": "6"}).reason,
                          "mismatch")
         self.assertEqual(db.look_up(self.key, scope=self.key).version, first.version)
         self.assertIsNone(db.look_up(self.key))

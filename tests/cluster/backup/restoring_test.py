@@ -34,6 +34,7 @@ def write(servers, *options):
 def pay(servers, key, amount):
     """Each amount makes other steps, so only the key's record can tell a repeat."""
     code, out, err = client(servers, "write", "--json", "--idempotency-key", key,
+                            "--fingerprint", key,
                             "--add", f"z/paid {amount} min 0", "--result", amount)
     assert code in (0, 1), out + err
     return json.loads(out)
@@ -41,11 +42,12 @@ def pay(servers, key, amount):
 
 def pay_in_scope(servers, key, amount):
     return write(servers, "--idempotency-key", key, "--scope", "z/scope", "--add", "a/scope 1",
-                 "--add", f"z/scope {amount}")
+                 "--add", f"z/scope {amount}", "--fingerprint", key)
 
 
 def hold(servers, *words):
-    code, out, err = client(servers, "hold", *words, "--json", "--idempotency-key", words[0])
+    code, out, err = client(servers, "hold", *words, "--json", "--idempotency-key", words[0],
+                            "--fingerprint", words[0])
     assert code == 0, out + err
     return json.loads(out)
 

@@ -206,7 +206,8 @@ class TakingOver(Sites):
         self.assertIn("not finished a switch",
                       self.refused("promote", self.second, "--from", self.backup.url, "--planned"))
         self.transfer(self.primary, "T-1")
-        scoped = ["write", "--idempotency-key", "P-1", "--scope", "z", "--add", "z -1", "--add"]
+        scoped = ["write", "--idempotency-key", "P-1", "--scope", "z", "--fingerprint", "1",
+                  "--add", "z -1", "--add"]
         self.must(self.primary, *scoped, "a +1")
         self.catch_up()
         self.must(self.second, "ledger", "look-up", "P-1", "--scope", "z")

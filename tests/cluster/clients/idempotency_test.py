@@ -146,7 +146,7 @@ class Keys(unittest.TestCase):
         first = confirm(paid, b"paid")
         confirm(paid, b"ended")
         for key in b"paid", b"ended":
-            told = confirm(other, key, operations=[add(b"rooms", -7)])
+            told = confirm(other, key)
             self.assertEqual(
                 (told.result, told.write.refusal, told.lease.id, told.state),
                 (told.REFUSED, kv.REFUSAL_REQUEST_ID_REUSED, other, kv.HOLD_STATE_OPEN))

@@ -164,9 +164,10 @@ class Scopes(unittest.TestCase):
     def test_the_shell(self) -> None:
         key = "--idempotency-key", "shell"
         self.assertIn("done:", self.shell("write", "--add", "till 5", *key, "--scope", "till"))
-        self.assertIn("with other steps", self.shell("put", "till", "6", *key, "--scope", "till"))
-        self.assertIn("with other steps",
-                      self.shell("delete", "--hex", "74696c6c", *key, "--scope", "74696c6c"))
+        self.assertIn("which was done",
+                      self.shell("put", "till", "6", *key, "--scope", "till", code=1))
+        self.assertIn("which was done", self.shell("delete", "--hex", "74696c6c", *key,
+                                                   "--scope", "74696c6c", code=1))
         self.assertIn("done:", self.shell("ledger", "look-up", "shell", "--scope", "till"))
         self.assertIn("none", self.shell("ledger", "look-up", "shell", code=1))
         self.assertIn("is empty", self.shell("put", "till", "7", *key, "--scope", "", code=2))

@@ -54,7 +54,8 @@ class Payments(unittest.TestCase):
         reserve = "hold", "reserve", "1m", "--add"
         order, sale = ("--idempotency-key", "order"), ("--idempotency-key", "sale")
         first = self.shell(*reserve, "seats -1", "--result", "row 7", *order)
-        code, out, err = self.run_as("root", *reserve, "seats -2", *order)
+        self.assertIn("another request", self.shell(*reserve, "seats -2", *order, code=1))
+        code, out, err = self.run_as("root", "hold", "reserve", "2m", "--add", "seats -1", *order)
         self.assertEqual((code, out.strip()), (0, first))
         self.assertRegex(err, "other steps.*\n.*result: .?row 7")
         for words in ["hold", "confirm", first], ["write", "--add", "seats 1"]:

@@ -63,7 +63,7 @@ class Spread(unittest.TestCase):
 
         def expect_replayed():
             self.assertEqual([(told["replayed"], told["version"], told["numbers"])
-                              for told in pay_all(1000)],
+                              for told in pay_all(1)],
                              [(True, told["version"], told["numbers"]) for told in first])
 
         c = self.enterContext(Cluster(nodes=1, ranges=1, secure=False))
