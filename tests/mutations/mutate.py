@@ -38,6 +38,7 @@ class Simulator:
     arguments: str
     broken_rule: str  # a pattern that finds the rule in the output
     seeds: int        # after so many, a bug has survived
+    test: str = ""    # a cluster test that takes the arguments, and runs the program
 
 
 SIMULATORS = {
@@ -49,6 +50,9 @@ SIMULATORS = {
     "placement": Simulator("tests/placement_sim/flotilla_placement_sim",
                            "--scenario {scenario} --seed {seed} --nodes 30 --ignore-time",
                            r'"failure":\s*"([^"]*)"', 10),
+    "lagging": Simulator("cmd/flotilla", "LaggingReplicas.test_{scenario}",
+                         r"AssertionError: broken rule: (.*)", 1,
+                         "tests/cluster/releases/lagging_replicas_test.py"),
 }
 
 
@@ -156,8 +160,13 @@ def build(patch):
 def broken_rule(patch, seed):
     """Runs one seed. Returns the rule that failed, with N for each number, or None."""
     arguments = patch.simulator.arguments.format(scenario=patch.scenario, seed=seed).split()
+    program, environment = BUILD / patch.simulator.program, None
+    if patch.simulator.test:
+        environment = dict(os.environ, FLOTILLA_BIN=str(program),
+                           PYTHONPATH=f"{ROOT}/bench/harness:{ROOT}/tests/cluster/support")
+        program = ROOT / patch.simulator.test
     # The cluster simulator forks, so the whole process group has to end.
-    with subprocess.Popen([BUILD / patch.simulator.program, *arguments], stdout=subprocess.PIPE,
+    with subprocess.Popen([program, *arguments], env=environment, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, errors="replace",
                           start_new_session=True) as child:
         try:

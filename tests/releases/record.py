@@ -4,7 +4,12 @@
     tests/releases/record.py NAME [TREE]
 
 NAME is the release's commit. TREE is its checkout, with build/debug and clients/node built;
-default: this one."""
+default: this one.
+
+    tests/releases/record.py --lagging NAME BINARY
+
+This records a cluster with a lagging replica. WRITERS in lagging.py has the names, and the release
+whose binary each needs."""
 
 import importlib
 import os
@@ -44,14 +49,22 @@ def record(release, tree):
     catalog.save(release, "answers", answers.common([answers.observe() for _ in range(RUNS)]))
 
 
+def prepare(binary):
+    # cluster.py reads these when it is imported.
+    os.environ.update(FLOTILLA_BIN=str(binary), TEST_PORTS="1-79")
+    sys.path += [str(HERE.parents[1] / "bench/harness"), str(HERE.parent / "cluster/support")]
+    enter_namespace()
+
+
 def main():
+    if len(sys.argv) == 4 and sys.argv[1] == "--lagging":
+        prepare(pathlib.Path(sys.argv[3]).resolve())
+        importlib.import_module("lagging").record(sys.argv[2])
+        return
     if len(sys.argv) not in (2, 3) or sys.argv[1].startswith("-"):
         sys.exit(__doc__)
     tree = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) == 3 else HERE.parents[1]
-    # cluster.py reads these when it is imported.
-    os.environ.update(FLOTILLA_BIN=str(tree / "build/debug/cmd/flotilla"), TEST_PORTS="1-79")
-    sys.path += [str(HERE.parents[1] / "bench/harness"), str(HERE.parent / "cluster/support")]
-    enter_namespace()
+    prepare(tree / "build/debug/cmd/flotilla")
     record(sys.argv[1], tree)
 
 
