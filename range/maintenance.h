@@ -37,7 +37,8 @@ enum range_maintenance_kind {
     RANGE_MAINTAIN_ERASE_PURGE,  /* likewise */
     RANGE_MAINTAIN_ERASE_RESULT, /* check_id */
     /* floor: the ranges that are recovered with it refuse the calls of ledgers, until a request
-     * with the floor 0, or for RANGE_BAR_US. Nothing is stored. Release 0.6.0 cannot read it. */
+     * with the floor 0, until the setting ledger-bar takes over, or for RANGE_BAR_US. Nothing is
+     * stored. Release 0.6.0 cannot read it. */
     RANGE_MAINTAIN_BAR_LEDGERS,
 };
 

@@ -118,6 +118,7 @@
     X(PREFIX_RECORDS, 10, "records of unfinished restores of a prefix")                    \
     X(SCOPED_TRANSACTIONS, 10, "scopes of transactions")                                   \
     X(INTERVAL_CLAIMS, 11, "locked scans that wait for each other")                        \
+    X(LEDGER_BARS, 11, "lasting bars on the ledgers of recovered ranges")                  \
     X(COMPARED_OPERATIONS, 11, "records that hold a repeat to its first operations")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,

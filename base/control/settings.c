@@ -19,6 +19,9 @@
     "let users and roles grow past 512 KiB; routers of 0.3.0 and older then refuse their users"
 #define HELP_leaders_after_ms \
     "a node gets no leaderships for this long after it starts, in case it stops again"
+#define HELP_ledger_bar                                                                        \
+    "set by `admin unsafe-recover`, whose ranges then refuse the calls of ledgers; set it to " \
+    "0 once every torn ledger is paused"
 #define HELP_levels \
     "labels that give a node's location, widest first; replicas are spread over them"
 #define HELP_merge_after_ms \

@@ -16,6 +16,7 @@
 #define SETTING_KEEP_LEAD "keep-lead"
 #define SETTING_RANGE_SIZE "range-size"
 #define SETTING_LARGE_POLICY "large-policy"
+#define SETTING_LEDGER_BAR "ledger-bar"
 #define SETTING_SAFEGUARDS "safeguards"
 #define SETTING_SPREAD_LEASES "spread-leases"
 #define SETTING_REPLACE_AFTER_DEFAULT "10m"
@@ -35,6 +36,8 @@
     X(keep_lead, COUNT, SETTING_KEEP_LEAD, "0", 0, UINT32_MAX)                                    \
     X(large_policy, SWITCH, SETTING_LARGE_POLICY, "off", 0, 1, .feature = FEATURE_POLICY_PARTS)   \
     X(leaders_after_ms, DURATION, "leaders-after", "30s", 0, SETTING_YEAR_MS)                     \
+    X(ledger_bar, COUNT, SETTING_LEDGER_BAR, "0", 0, UINT32_MAX, .for_nodes = true,               \
+      .feature = FEATURE_LEDGER_BARS)                                                             \
     X(levels, LEVELS, "levels", "region,zone,rack,host", 0, SETTING_LEVELS_MAX)                   \
     X(merge_after_ms, DURATION, "merge-after", "10m", 1000, SETTING_YEAR_MS)                      \
     X(merge_bytes, BYTES, "merge-below", "20MiB", 0, UINT64_C(1) << 40)                           \

@@ -11,7 +11,7 @@
  * Nothing is remembered, so the command goes on where the cluster stands when it is run again.
  *
  *   {lost_nodes, plan: [step], backups, feeds: [name of a history hold], remaining: [step], done,
- *    ledgers, ledgers_complete}
+ *    ledgers, ledgers_complete, ledgers_barred}
  *   step: {action, start, end; unless no-survivor: id, node, last_index, applied_until_ms} */
 #include <inttypes.h>
 #include <stdio.h>
@@ -59,8 +59,8 @@ static const struct config_table recover_table = {
     .synopsis = "Permanently gives up the named nodes (by name or id), and restarts the ranges "
                 "that have lost their majority from the surviving replicas. ACKNOWLEDGED WRITES "
                 "MAY BE LOST. It first shows what may be lost, range by range, and asks for "
-                "confirmation. It tries to pause the ledgers that lose keys, and says which it "
-                "has paused. Placement and all other nodes must be running.",
+                "confirmation. The ledgers that lose keys stay closed until you resume them. "
+                "Placement and all other nodes must be running.",
     .examples = "  flotilla admin unsafe-recover db2 db3 --dry-run\n"
                 "  flotilla admin unsafe-recover 2 3 --yes --json\n",
     TABLE_OPTIONS(recover_options),
@@ -346,9 +346,10 @@ static bool take_steps(struct recovery *recovery) {
     uint64_t deadline_us = rpc_loop_now_us(session->loop) + recovery->options.timeout_s * 1000000;
     size_t before = SIZE_MAX;
     recovery->loss.floor = find_floor(recovery);
+    if (!torn_ledgers_bar(&recovery->torn, recovery->loss.floor)) return false;
     while (survey(recovery)) {
         size_t left = 0;
-        torn_ledgers_bar(&recovery->torn, recovery->loss.floor);
+        torn_ledgers_renew_bar(&recovery->torn);
         if (!discard_obsolete(recovery, &left)) return false;
         for (size_t i = 0; i < recovery->step_count; i++) {
             const struct range_unsafe_step *step = &recovery->steps[i];
@@ -440,7 +441,11 @@ static int recover(struct recovery *recovery) {
         return CMD_FAILED;
     if (fence(recovery) && break_history(recovery) && recover_ranges(recovery)) {
         fprintf(recovery->text, "done; placement restores the replicas if it has enough nodes\n");
-        return CMD_OK;
+        if (torn_ledgers_are_paused(&recovery->torn)) return CMD_OK;
+        common_complain_text(recover_table.command,
+                             "the ranges are recovered, but a torn ledger is not paused; run the "
+                             "commands above");
+        return CMD_FAILED;
     }
     buf_printf(error, "; to continue: flotilla admin unsafe-recover");
     for (size_t i = 0; i < recovery->loss.count; i++)

@@ -1,7 +1,12 @@
 #include "cmd/admin/torn_ledgers.h"
 
-#include "base/control/features.h"
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/control/settings.h"
+#include "base/numbers.h"
 #include "base/prng.h"
+#include "cmd/admin/admin_ask.h"
 #include "ledger/copier/copier.h"
 #include "ledger/rows/catalog.h"
 #include "rpc/router/router_runtime.h"
@@ -87,15 +92,60 @@ static bool has_held(const struct torn_ledgers *torn, uint64_t at_us) {
     return torn->floor > 0 && !torn->has_lapsed && at_us < torn->barred_us + RANGE_BAR_US;
 }
 
-void torn_ledgers_bar(struct torn_ledgers *torn, uint64_t floor) {
-    const bool is_first = torn->floor == 0;
-    if (!torn->runtime || !can_pause(torn) || floor == 0) return;
+static void send_bar(struct torn_ledgers *torn, bool is_first) {
     const uint64_t began_us = now_us(torn);
-    if (!is_first && began_us < torn->barred_us + RENEWAL_US) return;
-    if (!tell_nodes(torn->session, floor) || (!is_first && !has_held(torn, now_us(torn))))
+    if (!tell_nodes(torn->session, torn->floor) || (!is_first && !has_held(torn, now_us(torn))))
         torn->has_lapsed = true;
-    torn->floor = floor;
     torn->barred_us = began_us;
+}
+
+void torn_ledgers_renew_bar(struct torn_ledgers *torn) {
+    if (torn->floor > 0 && now_us(torn) >= torn->barred_us + RENEWAL_US) send_bar(torn, false);
+}
+
+static bool read_setting(struct torn_ledgers *torn) {
+    const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_SETTINGS,
+                                                    .key = SLICE_LITERAL(SETTING_LEDGER_BAR)};
+    cJSON *answer = maintenance_ask_placement(torn->session, &request);
+    if (!answer) return false;
+    const char *value = cJSON_GetStringValue(admin_item(admin_first(answer, "settings"), "value"));
+    torn->has_setting = torn->was_barred = value && strtoull(value, NULL, 10) > 0;
+    cJSON_Delete(answer);
+    return true;
+}
+
+/* A floor of 0 resets it. A lower floor only bars more ranges. */
+static bool write_setting(struct torn_ledgers *torn, uint64_t floor) {
+    struct buf value = {0};
+    if (floor > 0) buf_printf(&value, "%" PRIu64, min_u64(floor, UINT32_MAX));
+    const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_SETTING_SET,
+                                                    .key = SLICE_LITERAL(SETTING_LEDGER_BAR),
+                                                    .value = slice_from_buf(&value)};
+    cJSON *answer = maintenance_ask_placement(torn->session, &request);
+    const bool is_done = answer != NULL;
+    if (is_done) torn->has_setting = floor > 0;
+    cJSON_Delete(answer);
+    buf_done(&value);
+    return is_done;
+}
+
+/* An earlier recovery's floor is lower, so its setting covers these ranges too. */
+bool torn_ledgers_bar(struct torn_ledgers *torn, uint64_t floor) {
+    const bool lasts = feature_is_on(FEATURE_LEDGER_BARS, torn->cluster_version);
+    if (lasts && !read_setting(torn)) return false;
+    if (!torn->runtime || !can_pause(torn) || floor == 0) return true;
+    if (lasts && !torn->was_barred && !write_setting(torn, floor)) return false;
+    torn->floor = floor;
+    send_bar(torn, true);
+    return true;
+}
+
+static void lift_bar(struct torn_ledgers *torn) {
+    struct buf error = buf_from_slice(slice_from_buf(&torn->session->error));
+    (void)tell_nodes(torn->session, 0);                  /* else it lapses */
+    if (torn->has_setting) (void)write_setting(torn, 0); /* else the result says that it stays */
+    buf_assign(&torn->session->error, slice_from_buf(&error));
+    buf_done(&error);
 }
 
 /* ---- pausing ---- */
@@ -117,7 +167,7 @@ static const char *run_copier(struct torn_ledgers *torn, struct ledger_copier *c
 
 static void pause_one(struct torn_ledgers *torn, struct ledger_tear *tear, uint64_t deadline_us) {
     if (tear->is_paused || tear->trouble || now_us(torn) >= deadline_us) return;
-    torn_ledgers_bar(torn, torn->floor);
+    torn_ledgers_renew_bar(torn);
     const struct ledger_copier_config config = {
         .task = LEDGER_TASK_PAUSE,
         .port = port_of(torn),
@@ -144,7 +194,15 @@ void torn_ledgers_pause(struct torn_ledgers *torn) {
     search(torn);
     for (size_t i = 0; i < torn->tears.count; i++)
         pause_one(torn, &torn->tears.items[i], deadline_us);
-    (void)tell_nodes(torn->session, 0); /* else the bar lapses */
+    if (torn_ledgers_are_paused(torn) && ledger_tears_are_complete(&torn->tears) &&
+        !torn->was_barred)
+        lift_bar(torn);
+}
+
+bool torn_ledgers_are_paused(const struct torn_ledgers *torn) {
+    for (size_t i = 0; i < torn->tears.count; i++)
+        if (!torn->tears.items[i].is_paused) return false;
+    return true;
 }
 
 /* ---- telling ---- */
@@ -188,7 +246,7 @@ void torn_ledgers_print_plan(const struct torn_ledgers *torn, FILE *text) {
 static void append_result(struct buf *lines, const struct ledger_tear *tear) {
     buf_printf(lines, "  ledger %.*s: ", NAME(tear));
     if (!tear->is_paused) {
-        buf_printf(lines, "NOT PAUSED (%s); stop its programs, and run `",
+        buf_printf(lines, "NOT PAUSED (%s); as a user with `read` and `write` on it, run `",
                    tear->trouble ? tear->trouble : "it was not tried");
         append_command(lines, tear);
         buf_printf(lines, "`. Repair it from a backup before you resume it\n");
@@ -206,6 +264,13 @@ void torn_ledgers_print_result(const struct torn_ledgers *torn, FILE *text) {
     for (size_t i = 0; i < torn->tears.count; i++)
         append_result(&lines, &torn->tears.items[i]);
     print_take(torn, &lines, text);
+    const char *bar = NULL;
+    if (torn->has_setting)
+        bar = "the recovered ranges refuse the calls of ledgers. Once you have paused every torn "
+              "ledger, run `flotilla admin settings set " SETTING_LEDGER_BAR " 0`\n";
+    else if (!torn_ledgers_are_paused(torn))
+        bar = "stop the programs of the ledgers that are not paused, at once\n";
+    if (bar) (void)fputs(bar, text); /* the recovery does not depend on a reader */
 }
 
 void torn_ledgers_add_json(const struct torn_ledgers *torn, cJSON *object) {
@@ -222,6 +287,7 @@ void torn_ledgers_add_json(const struct torn_ledgers *torn, cJSON *object) {
         buf_done(&command);
     }
     json_add_bool(object, "ledgers_complete", ledger_tears_are_complete(&torn->tears));
+    json_add_bool(object, "ledgers_barred", torn->has_setting);
 }
 
 void torn_ledgers_done(struct torn_ledgers *torn) {

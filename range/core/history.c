@@ -17,6 +17,8 @@ void range_store_set_settings(struct range_store *store, struct slice list) {
     atomic_store(&store->cohesive_bytes, settings_cohesive_bytes(list));
 #define STORE(field, ...) atomic_store(&store->settings.field, settings.field);
     SETTINGS(STORE)
+    /* The setting takes over from a recovery's request, so that its reset lifts the bar. */
+    if (settings.ledger_bar > 0) atomic_store(&store->bar_floor, 0);
 }
 
 struct cluster_settings range_store_settings(const struct range_store *store) {

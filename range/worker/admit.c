@@ -285,19 +285,27 @@ static bool has_bookkeeping(const struct txn_command *command) {
     return false;
 }
 
+/* 0: there is no bar. The request is read first, since the setting is stored before that ends. */
+static uint64_t floor_of_bar(const struct range_store *store) {
+    const uint64_t requested = atomic_load(&store->bar_floor);
+    const uint64_t set = store->settings.ledger_bar;
+    if (set > 0 || requested == 0) return set;
+    return clock_monotonic_us(store->clock) < atomic_load(&store->bar_until_us) ? requested : 0;
+}
+
 /* An unsafe recovery keeps a ledger's calls out of the ranges that it has recovered, until it has
  * paused the ledger. Only those ranges have a term or an epoch as high as its floor. After
  * UNAVAILABLE, a router would keep the accounts locked, and so keep the pause waiting. */
 static bool check_bar(const struct admission *call, const struct txn_command *command) {
-    const struct range_store *store = call->worker->store;
     const struct range_replica *replica = call->replica;
-    const uint64_t floor = atomic_load(&store->bar_floor);
+    const uint64_t floor = floor_of_bar(call->worker->store);
     if (floor == 0 ||
         (raft_term(replica->raft) < floor && replica->descriptor.epoch.span_version < floor) ||
-        !has_bookkeeping(command) ||
-        clock_monotonic_us(store->clock) >= atomic_load(&store->bar_until_us))
+        !has_bookkeeping(command))
         return true;
-    const struct slice text = SLICE_LITERAL("an unsafe recovery is about to pause this ledger");
+    const struct slice text = SLICE_LITERAL(
+        "an unsafe recovery may have torn this ledger; if that has ended, pause the torn ledgers "
+        "with `flotilla ledger pause NAME --torn`, and set " SETTING_LEDGER_BAR " to 0");
     if (command->part && txn_part_is_of_group(command->part))
         range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_DENIED,
                           text);

@@ -54,8 +54,10 @@ class Tears(unittest.TestCase):
     def recover(self, flag: str) -> tuple[Any, str]:
         code, out, text = cluster.run(["admin", "unsafe-recover", *self.lost, flag, "--json",
                                        "--placement", self.c.placement_address], 180)
-        self.assertEqual(code, 0, text)
-        return json.loads(out), text
+        result = json.loads(out)
+        is_done = flag == "--dry-run" or all(each["paused"] for each in result["ledgers"])
+        self.assertEqual(code, 0 if is_done else 1, text)
+        return result, text
 
     def expect_torn(self, names: list[str], is_complete: bool = True) -> tuple[Any, str]:
         """A busy machine may make the short try fail. The command that it names must then work."""
@@ -70,6 +72,8 @@ class Tears(unittest.TestCase):
             self.assertIn("torn", command(self.c, "ledger", "resume", each["name"], code=1))
             with self.assertRaises((flotilla.Unknown, flotilla.Unavailable)):
                 self.db.ledger(each["name"]).transfer("new", PAY, timeout=0.3)
+        if is_complete and result["ledgers_barred"]:
+            self.c.admin("settings", "set", "ledger-bar", 0)
         return result, text
 
     @contextlib.contextmanager
@@ -126,9 +130,16 @@ class Tears(unittest.TestCase):
         _, text = self.expect_torn([], is_complete=False)
         self.assertIn("NOT PAUSED", text)
         self.assertIn("forget their earlier drops", text)
+        self.c.nodes[0].kill()
+        self.c.nodes[0].start()
+        self.db.put("@ledger;", "is served")
+        with self.assertRaisesRegex(flotilla.Error, "may have torn"):
+            self.db.ledger("tiny").open("ada", "EUR", timeout=5)
         advice = re.findall("`flotilla (ledger pause NAME .*?)`", text)[-1]
         command(self.c, *advice.replace("NAME", "tiny").split(), "--timeout-ms", 60000)
         self.assertIn("torn", command(self.c, "ledger", "resume", "tiny", code=1))
+        self.c.admin(*re.findall("`flotilla admin (settings .*?)`", text)[-1].split())
+        self.db.ledger("unused").open("ada", "EUR")
 
     def test_a_minority_survives(self) -> None:
         self.start(nodes=3)
