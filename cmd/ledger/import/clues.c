@@ -20,8 +20,6 @@ struct column {
     struct doubt undone;           /* of a State: a value that no address has */
     struct buf first_value;
     bool has_settled, has_other_statuses; /* than the first one in doubt */
-    bool has_texts, has_several_texts;    /* of an unknown column: values that cast no doubt */
-    bool has_usual_status;                /* among its unsettled values */
     uint64_t fitting_signs;
     struct doubt positive_purchases;
     bool has_negative_payment;
@@ -30,7 +28,6 @@ struct column {
 struct import_clues {
     struct import_job *job;
     uint64_t first_balance_line, last_balance_line;
-    uint64_t moving_rows;
     struct doubt unmarked, marked_cr;   /* of the amounts */
     uint64_t amount_count, amount_line; /* the line is the last one's */
     bool is_debit;                      /* the last amount */
@@ -106,14 +103,6 @@ static bool is_unsettled(enum import_topic topic, struct slice value) {
     return import_words_say_unsettled(value);
 }
 
-static void take_text(struct column *column, struct slice text) {
-    if (column->has_several_texts && column->has_settled) return;
-    column->has_settled |= import_words_say_settled(text);
-    if (!column->has_texts) buf_assign(&column->first_value, text);
-    column->has_several_texts |= !slice_equal(text, slice_from_buf(&column->first_value));
-    column->has_texts = true;
-}
-
 static bool is_in_doubt(enum import_topic topic, struct slice value) {
     const bool is_status = topic == IMPORT_ABOUT_STATUS || topic == IMPORT_ABOUT_STATE;
     return value.len > 0 &&
@@ -177,9 +166,6 @@ static bool casts_doubt(struct import_clues *clues, size_t index, const struct i
     case IMPORT_ABOUT_ACCOUNT:
         if (column->first_value.len == 0) buf_assign(&column->first_value, value);
         return clues->job->account && !slice_equal(value, slice_from_buf(&column->first_value));
-    case IMPORT_ABOUT_ANYTHING:
-        take_text(column, value);
-        return false;
     default:
         return false;
     }
@@ -188,7 +174,6 @@ static bool casts_doubt(struct import_clues *clues, size_t index, const struct i
 void import_clues_take(struct import_clues *clues, const struct import_row *row) {
     const struct import_reader *reader = &clues->job->reader;
     const bool moves = moves_money(row);
-    clues->moving_rows += moves;
     if (moves && row->fields[IMPORT_BALANCE].len > 0) {
         if (clues->first_balance_line == 0) clues->first_balance_line = row->line;
         clues->last_balance_line = row->line;
@@ -201,7 +186,6 @@ void import_clues_take(struct import_clues *clues, const struct import_row *row)
         if (moves && is_unsettled(reader->topics[i], value) &&
             !import_reader_selects(reader, IMPORT_ONLY, i)) {
             note(&column->unsettled, row, value);
-            column->has_usual_status |= is_usual_status(value);
         } else if ((moves || reader->topics[i] == IMPORT_ABOUT_FEE) &&
                    casts_doubt(clues, i, row, value)) {
             note(&column->other, row, value);
@@ -314,46 +298,10 @@ static void ask(struct import_job *job, size_t index, const struct doubt *doubt,
     import_choices_add(job, clue_of(job, index, doubt), why, is_in_doubt);
 }
 
-/* A word that the whole file has sets no rows apart. In a history, it is that for "settled".
- * Rows that are left out, and other files, may have another. */
-static bool has_one_plain_status(const struct import_clues *clues, size_t index) {
-    const struct import_reader *reader = &clues->job->reader;
-    const struct column *column = &clues->columns[index];
-    if (reader->options.selector_count > 0 || clues->job->is_one_of_several) return false;
-    return reader->topics[index] == IMPORT_ABOUT_STATUS && !column->has_other_statuses &&
-           column->other.count == clues->moving_rows &&
-           !import_words_doubt_settlement(slice_from_buf(&column->other.value));
-}
-
-static void warn_of_status(const struct import_job *job, size_t index, const struct doubt *doubt) {
-    common_complain_text(job->session->command,
-                         "warning: %s: '%.*s' is '%.*s' in every row, which is taken to mean "
-                         "settled",
-                         job->name, IMPORT_TEXT(job->reader.header[index]),
-                         IMPORT_TEXT(slice_from_buf(&doubt->value)));
-}
-
-/* Under an unknown heading, a word such as "Void" is a status only in the company of statuses. */
-static bool has_notes(const struct import_clues *clues, size_t index) {
-    const struct column *column = &clues->columns[index];
-    return clues->job->reader.topics[index] == IMPORT_ABOUT_ANYTHING && column->has_texts &&
-           !column->has_settled && (column->has_several_texts || !column->has_usual_status);
-}
-
-static void warn_of_note(const struct import_job *job, size_t index, const struct doubt *doubt) {
-    common_complain_text(job->session->command,
-                         "warning: %s, line %" PRIu64 ": '%.*s' is '%.*s', which is taken for a "
-                         "note, so the row counts",
-                         job->name, doubt->line, IMPORT_TEXT(job->reader.header[index]),
-                         IMPORT_TEXT(slice_from_buf(&doubt->value)));
-}
-
 static void judge_column(const struct import_clues *clues, size_t index) {
     struct import_job *job = clues->job;
     const struct column *column = &clues->columns[index];
-    if (column->unsettled.count > 0 && has_notes(clues, index))
-        warn_of_note(job, index, &column->unsettled);
-    else if (column->unsettled.count > 0)
+    if (column->unsettled.count > 0)
         ask(job, index, &column->unsettled, "so this money may never have moved");
     if (column->undone.count > 0 && column->has_other_statuses && !column->has_settled &&
         !is_left_to_balances(clues, &column->undone))
@@ -368,9 +316,9 @@ static void judge_column(const struct import_clues *clues, size_t index) {
         if (job->reader.topics[index] == IMPORT_ABOUT_FEE)
             job->forms.unbooked_fees = job->reader.header[index];
     } else if (advice == on_fee && job->reader.columns.shape == IMPORT_LEGS) {
-        job->leg_fee = clue_of(job, index, &column->other);
-    } else if (has_one_plain_status(clues, index)) {
-        warn_of_status(job, index, &column->other);
+        refuse(job, index, &column->other,
+               "and that fee would be lost unless it is a leg too; if it is, give --ignore-column "
+               "'@', or else book it with --fee-column '@' --fee-account ACCOUNT");
     } else if (advice == on_status) {
         ask(job, index, &column->other, on_status);
     } else {
@@ -383,40 +331,4 @@ bool import_clues_judge(const struct import_clues *clues) {
     for (size_t i = 0; i < clues->job->reader.header_count; i++)
         judge_column(clues, i);
     return clues->job->refused == refused;
-}
-
-static bool is_whole_amount(struct slice text, const struct import_row *row) {
-    static const enum import_role roles[] = {IMPORT_AMOUNT, IMPORT_DEBIT, IMPORT_CREDIT};
-    struct import_number fee, amount;
-    if (!import_number_parse(text, &fee)) return false;
-    for (size_t i = 0; i < sizeof(roles) / sizeof(*roles); i++)
-        if (row->fields[roles[i]].len > 0 && import_row_number(row, roles[i], &amount) &&
-            slice_equal(fee.digits, amount.digits))
-            return true;
-    return false;
-}
-
-struct import_clue import_clues_leg_fee(const struct import_job *job,
-                                        const struct import_row *row) {
-    for (size_t i = 0; job->leg_fee.line > 0 && i < job->reader.header_count; i++) {
-        if (job->reader.topics[i] != IMPORT_ABOUT_FEE) continue;
-        const struct slice value = import_reader_field(&job->reader, i);
-        if (scan_has_nonzero_digit(value) && !is_whole_amount(value, row))
-            return (struct import_clue){i, row->line, value};
-    }
-    return (struct import_clue){0};
-}
-
-void import_clues_judge_leg_fee(struct import_job *job) {
-    const struct import_clue fee = job->leg_fee;
-    if (fee.line == 0 || job->refused > 0) return;
-    if (job->lost_fee.line > 0) {
-        refuse_clue(job, job->lost_fee, on_fee);
-        return;
-    }
-    common_complain_text(job->session->command,
-                         "warning: %s, line %" PRIu64 ": '%.*s' is '%.*s'; the legs balance, so "
-                         "they are taken to include that fee",
-                         job->name, fee.line, IMPORT_TEXT(job->reader.header[fee.column]),
-                         IMPORT_TEXT(fee.value));
 }

@@ -19,9 +19,5 @@ void import_clues_take_amount(struct import_clues *clues, const struct import_ro
 bool import_clues_judge(const struct import_clues *clues);
 /* Likewise. Whether types show that unmarked amounts are credits, or the balances will tell. */
 bool import_clues_explain_unmarked(const struct import_clues *clues);
-/* Of the reader's current row: a fee that no flag books, unless the leg itself is that fee. */
-struct import_clue import_clues_leg_fee(const struct import_job *job, const struct import_row *row);
-/* Once the transfers are made. Legs that balance include their fee, if they have room for it. */
-void import_clues_judge_leg_fee(struct import_job *job);
 
 #endif

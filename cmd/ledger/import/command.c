@@ -13,7 +13,6 @@
 #include "base/text/text.h"
 #include "cmd/ledger/group.h"
 #include "cmd/ledger/import/choices.h"
-#include "cmd/ledger/import/clues.h"
 #include "cmd/ledger/import/decisions.h"
 #include "cmd/ledger/import/job.h"
 #include "cmd/moment.h"
@@ -25,7 +24,7 @@
 
 struct options {
     struct kv_options kv;
-    bool dry_run, seal, minor_units, major_units;
+    bool dry_run, seal, continues_day, minor_units, major_units;
     char *currency, *decimals, *account, *counter_account, *id_prefix;
     char *opening_balance, *closing_balance;
     struct config_list outside, more_files;
@@ -48,6 +47,9 @@ static const struct config_option option_table[] = {
     FLAG("dry-run", dry_run, "check the file, but write nothing"),
     FLAG("seal", seal,
          "at the end, let the file's accounts take live transfers, and never an import again"),
+    OPTION_OF(struct options, "continues-day", CONFIG_BOOL, continues_day, "false", "", 0, 0,
+              "the file adds transfers to an account's last day, and corrects none of that day",
+              .flag_only = true),
     OPTION_OF(struct options, "and", CONFIG_LIST, more_files, "", "", 0, 0,
               "one more file, merged by date; give the flags for reading it after this one, since "
               "none carry over"),
@@ -371,7 +373,6 @@ static int prepare_file(const struct options *options, struct import_job *job) {
     if (exit_code == CMD_OK) exit_code = read_file(options, job);
     (void)close(text.fd); /* only read from */
     if (exit_code == CMD_OK) exit_code = import_make_transfers(job);
-    if (exit_code == CMD_OK) import_clues_judge_leg_fee(job);
     if (job->choices) return import_choices_refuse(job, exit_code);
     if (exit_code == CMD_OK) exit_code = import_check_balances(job);
     if (exit_code != CMD_OK || job->transfer_count + job->refused > 0) return exit_code;
@@ -449,7 +450,7 @@ static int run(struct ledger_session *session, void *target) {
     struct import_job *job = job_new(session);
     int exit_code = count > 1 ? prepare_files(options, parts, job) : prepare_file(options, job);
     if (exit_code == CMD_OK) exit_code = judge(job);
-    if (exit_code == CMD_OK) exit_code = import_warn_of_restating(job);
+    if (exit_code == CMD_OK && !options->continues_day) exit_code = import_check_restating(job);
     if (exit_code == CMD_OK && !options->dry_run) exit_code = write_all(options, job);
     if (exit_code == CMD_OK) import_report_result(job, options->dry_run);
     for (size_t i = 0; i < job->file_count; i++)

@@ -110,8 +110,6 @@ struct import_job {
     uint64_t first_ms, last_ms;
     uint64_t unselected_rows;
     struct import_choice *choices; /* which the user must make (choices.h); NULL: none */
-    struct import_clue leg_fee;    /* a fee beside a leg, which no flag books */
-    struct import_clue lost_fee;   /* one of those, whose transfer has no leg for it */
     bool has_opening;              /* among its transfers */
     bool has_closing;
     txn_amount closing; /* what the balance column implies for the time after the last row */
@@ -186,10 +184,10 @@ int import_end_trace(struct import_job *job);   /* once the ledger has all trans
 
 /* ---- join.c and restated.c ---- */
 
-int import_join_file(struct import_job *job);         /* its last one, whose balances are checked */
-int import_join_transfers(struct import_job *job);    /* after all files */
-int import_check_closings(struct import_job *job);    /* of any job, after the trial */
-int import_warn_of_restating(struct import_job *job); /* likewise */
+int import_join_file(struct import_job *job);       /* its last one, whose balances are checked */
+int import_join_transfers(struct import_job *job);  /* after all files */
+int import_check_closings(struct import_job *job);  /* of any job, after the trial */
+int import_check_restating(struct import_job *job); /* likewise */
 
 /* ---- closing.c: of one file, after the trial ---- */
 
@@ -219,7 +217,6 @@ struct import_movement {
     txn_amount fee;        /* `other` pays it too, to the account of the fees */
     uint64_t day_start_ms; /* 0: the row has a time */
     bool is_opening;       /* the amount is the balance with which `account` begins */
-    struct import_clue leg_fee; /* a row that has one is kept even if it moves nothing */
 };
 
 struct import_transfer {

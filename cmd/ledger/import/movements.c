@@ -10,7 +10,6 @@
 #include "base/codec.h"
 #include "base/numbers.h"
 #include "cmd/ledger/import/choices.h"
-#include "cmd/ledger/import/clues.h"
 #include "cmd/ledger/import/summaries.h"
 #include "ledger/files/scan.h"
 
@@ -392,10 +391,9 @@ static int take_row(void *ctx, const struct import_row *row, struct slice wrong)
         import_job_refuse(job, row->line, "%s", buf_text(&pass->error));
         return pass->needs_flag ? CMD_FAILED : CMD_OK;
     }
-    movement.leg_fee = import_clues_leg_fee(job, row);
     if (movement.amount == 0 && movement.fee == 0) {
         job->empty_rows++;
-        return movement.leg_fee.line > 0 ? add_movement(pass, &movement) : CMD_OK;
+        return CMD_OK;
     }
     const int exit_code = import_choices_take(job, &movement);
     if (exit_code != CMD_OK) return exit_code;

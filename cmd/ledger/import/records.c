@@ -33,8 +33,6 @@ void import_movement_encode(const struct import_job *job, const struct import_mo
     txn_amount_encode(out, movement->fee);
     encode_varint(out, movement->day_start_ms);
     encode_u8(out, movement->is_opening);
-    encode_bytes(out, movement->leg_fee.value);
-    encode_varint(out, movement->leg_fee.column);
 }
 
 static struct import_account *account_at(const struct import_job *job, uint64_t number) {
@@ -58,9 +56,6 @@ struct import_movement import_movement_decode(const struct import_job *job, stru
     movement.fee = txn_amount_decode(&in);
     movement.day_start_ms = decode_varint(&in);
     movement.is_opening = decode_u8(&in);
-    movement.leg_fee.value = decode_bytes(&in);
-    movement.leg_fee.column = decode_varint(&in);
-    if (movement.leg_fee.value.len > 0) movement.leg_fee.line = movement.line;
     ASSERT(decoder_finished(&in));
     return movement;
 }

@@ -14,13 +14,6 @@ struct leg_row {
     txn_amount amount;
 };
 
-/* The rows with one id, also those that move nothing. */
-struct fee_watch {
-    struct buf id, value;
-    struct import_clue fee; /* the first beside them; its value lies in the buffer */
-    uint64_t legs;
-};
-
 /* The movements with one id. */
 struct group {
     struct import_job *job;
@@ -30,7 +23,6 @@ struct group {
     bool is_refused;
     uint64_t earliest_ms; /* at which any run may have booked a row; 0: there is no row yet */
     struct leg_row rows[GROUP_ROWS_MAX];
-    struct fee_watch watch;
     struct buf text, record;
     struct buf error; /* of the sorters */
 };
@@ -198,32 +190,9 @@ static enum status end_legs(struct group *group) {
     return STATUS_OK;
 }
 
-/* ---- fees beside legs ---- */
-
-/* Two legs have no room for a fee. */
-static void end_watch(struct import_job *job, struct fee_watch *watch) {
-    if (watch->fee.line > 0 && watch->legs <= 2 && job->lost_fee.line == 0) {
-        job->lost_fee = watch->fee;
-        job->lost_fee.value = arena_copy(&job->session->arena, slice_from_buf(&watch->value));
-    }
-    watch->fee.line = watch->legs = 0;
-}
-
-static void watch_fee(struct import_job *job, struct fee_watch *watch,
-                      const struct import_movement *movement) {
-    if (!slice_equal(movement->id, slice_from_buf(&watch->id))) end_watch(job, watch);
-    buf_assign(&watch->id, movement->id);
-    watch->legs += movement->amount != 0;
-    if (watch->fee.line > 0) return;
-    watch->fee = movement->leg_fee;
-    buf_assign(&watch->value, movement->leg_fee.value);
-}
-
 /* ---- all movements ---- */
 
 static enum status take_movement(struct group *group, const struct import_movement *movement) {
-    if (group->job->leg_fee.line > 0) watch_fee(group->job, &group->watch, movement);
-    if (movement->amount == 0 && movement->fee == 0) return STATUS_OK;
     if (group->count == 0 || movement->is_id_made_up != group->first.is_id_made_up ||
         !slice_equal(movement->id, group->first.id)) {
         if (end_legs(group) != STATUS_OK) return STATUS_IO;
@@ -252,14 +221,11 @@ int import_make_transfers(struct import_job *job) {
         const struct import_movement movement = import_movement_decode(job, record);
         status = take_movement(group, &movement);
     }
-    end_watch(job, &group->watch);
     if (status == STATUS_NOT_FOUND) status = end_legs(group);
     if (status == STATUS_OK) status = add_opening_balance(group);
     if (status != STATUS_OK) exit_code = import_job_fail_take(job, &group->error);
     import_sorter_free(job->movements);
     job->movements = NULL;
-    buf_done(&group->watch.id);
-    buf_done(&group->watch.value);
     buf_done(&group->id);
     buf_done(&group->data);
     buf_done(&group->text);

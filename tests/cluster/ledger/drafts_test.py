@@ -118,15 +118,19 @@ class Drafts(unittest.TestCase):
         self.assertIn("--and", self.ledger("import", file, file, code=2))
         self.assertEqual(self.balances(), {})
 
-    def test_a_correction_gets_a_warning_and_an_overlap_none(self) -> None:
+    def test_a_correction_needs_consent_and_an_overlap_none(self) -> None:
         rows = ["date,from,to,amount", "2023-12-31,bank,ada,1.00", "2024-01-01,bank,ada,2.00",
                 "2024-01-01,bank,ada,510.00"]
         for count in 2, 3, 4, 4:
-            self.assertNotIn("warning", self.ledger("import", self.file(*rows[:count]), *BANK))
+            self.ledger("import", self.file(*rows[:count]), *BANK)
         for count in 1, 3:
             corrected = self.file(*rows[:count], "2024-01-01,bank,ada,150.00")
-            self.assertIn("other transfers of 2024-01-01",
-                          self.ledger("import", corrected, "--dry-run"))
+            self.assertRegex(self.ledger("import", corrected, "--seal", code=1),
+                             "other transfers of 2024-01-01.*--continues-day")
+        self.assertEqual(self.balances()["ada"], 51300)
+        self.ledger("import", corrected, "--continues-day")
+        self.ledger("import", self.file(rows[0], "2024-01-01 18:00,bank,ada,4.00"))
+        self.assertEqual(self.balances()["ada"], 66700)
 
 
 if __name__ == "__main__":

@@ -191,27 +191,22 @@ class Styles(unittest.TestCase):
             rows = f"Date,Amount,{head}\n2024-01-01,9.00,{first}\n2024-01-02,-2.00,{second}\n"
             self.assertEqual(self.closing(rows, *GIRO)["giro"], 700)
 
-    def test_a_fee_among_the_legs_and_a_word_among_notes_only_warn(self) -> None:
-        legs = "id,date,account,amount,fee\n1,2024-01-01,bank,-50.00,\n1,2024-01-01,ada,{}\n".format
-        notes = ("date,from,to,amount,category\n2024-01-01,bank,ada,50.00,{}\n"
-                 "2024-01-02,ada,bank,1.00,{}\n").format
-        for text, warning in [(legs("49.00,1.00\n1,2024-01-01,fees,1.00,"), "include that fee"),
-                              (notes("Salary", "Void"), "taken for a note")]:
-            self.assertEqual(self.closing(text)["ada"], 4900)
-            self.assertIn(warning, self.ledger("import", "-", "--dry-run", text=text).stderr)
-        self.assertIn("that fee would be lost", self.refusal(legs("50.00,1.00")))
-        for pair in ("Paid", "Void"), ("", "Void"), ("Approved", "Declined"):
-            self.assertIn("may never have moved", self.refusal(notes(*pair)))
+    def test_a_fee_beside_legs_stops_until_a_flag_decides(self) -> None:
+        legs = ("id,date,account,amount,fee\n1,2024-01-01,bank,-50.00,\n"
+                "1,2024-01-01,ada,49.00,1.00\n1,2024-01-01,fees,1.00,\n")
+        self.assertRegex(self.refusal(legs), "line 3: .* would be lost.* --ignore-column 'fee'")
+        self.assertEqual(self.closing(legs, "--ignore-column", "fee")["ada"], 4900)
 
-    def test_each_transfer_needs_room_for_its_own_fee(self) -> None:
-        legs = ("id,date,account,amount,fee\n2,2024-01-01,bank,-50.00,\n"
-                "2,2024-01-01,ada,49.00,1.00\n2,2024-01-01,fees,1.00,\n"
-                "{0},2024-01-02,bank,-2.00,\n{0},2024-01-02,ada,2.00,{1}\n").format
-        for name in 1, 3:
-            self.assertRegex(self.refusal(legs(name, "0.30")), "line 6: .*'0.30'.* would be lost")
-            self.assertIn("line 7", self.refusal(legs(name, f"\n{name},2024-01-02,ada,0.00,0.30")))
-            for fee in "", "0.00", "2.00":  # the last transfer is nothing but its fee
-                self.assertEqual(self.closing(legs(name, fee))["ada"], 5100)
+    def test_a_word_among_notes_and_an_unknown_status_stop_until_a_flag_decides(self) -> None:
+        rows = ("date,from,to,amount,{}\n2024-01-01,bank,ada,50.00,{}\n"
+                "2024-01-02,ada,bank,1.00,{}\n").format
+        for pair in ("Salary", "Void"), ("Paid", "Void"), ("", "Void"), ("Approved", "Declined"):
+            self.assertIn("may never have moved", self.refusal(rows("category", *pair)))
+        notes, quoted = rows("category", "Salary", "Void"), rows("status", "Quoted", "Quoted")
+        self.assertEqual(self.closing(notes, "--except", "category=Void")["ada"], 5000)
+        self.assertEqual(self.closing(notes, "--ignore-column", "category")["ada"], 4900)
+        self.assertIn("may not mean settled", self.refusal(quoted))
+        self.assertEqual(self.closing(quoted, "--only", "status=Quoted")["ada"], 4900)
 
     def choices(self, text: str, *more: str) -> dict[str, list[str]]:
         """The flags for each closing balance that the refusal shows."""
