@@ -34,7 +34,7 @@ def of_one_moment(world: World) -> None:
 def past_stays(ledger: flotilla.Ledger, reported: dict[str, flotilla.Account]) -> None:
     """The balances of before the last act, unless an archive has made them inexact."""
     moment = max((account.at for account in reported.values()), default=None)
-    for again in ledger.accounts(ids=list(reported), at=moment):
+    for again in ledger.accounts(ids=list(reported), at=moment, allow_inexact=True):
         first = reported[again.id]
         is_same = (again.posted, again.held) == (first.posted, first.held)
         Rule.TRUTH.require(is_same or not again.exact, f"{first} has become {again}")
@@ -44,7 +44,7 @@ def transfers(world: World) -> None:
     """While the clients only repeat."""
     ledger = world.pair.primary.db.ledger(LEDGER)
     told = {id: legs for _, outcome in world.crowd.told for id, legs in outcome.posted.items()}
-    listed = list(listing := ledger.transfers())
+    listed = list(listing := ledger.transfers(allow_inexact=True))
     ids = {each.id for each in listed}
     Rule.ONCE.require(len(ids) == len(listed), "the list of transfers has one twice")
     lacking = told.keys() - ids

@@ -46,6 +46,9 @@ enum flotilla_code {
     FLOTILLA_INTERRUPTED,
     FLOTILLA_COMPACTED, /* what a watch was to tell is forgotten by now */
     FLOTILLA_DAMAGED,   /* a raw write has changed a ledger's rows; run `flotilla ledger check` */
+    /* The figures of a balance, a statement or a report could be wrong, as those of an archived
+     * time. The call has handed them out as after OK, for a program that can use them. */
+    FLOTILLA_INEXACT,
 };
 
 struct flotilla_bytes {

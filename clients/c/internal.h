@@ -70,6 +70,7 @@ enum flotilla_code library_report(struct flotilla *db, const struct router_txn_v
 enum flotilla_code library_report_text(struct flotilla *db, enum flotilla_code code,
                                        struct slice text);
 enum flotilla_code library_report_invalid(struct flotilla *db, const char *text);
+enum flotilla_code library_report_inexact(struct flotilla *db);
 /* No further attempt follows one that has failed with `code` and has changed nothing. Where an
  * interruption is the reason, the last report says so, and the code is INTERRUPTED. */
 enum flotilla_code library_report_given_up(struct flotilla *db, enum flotilla_code code);

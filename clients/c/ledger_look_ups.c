@@ -4,6 +4,15 @@
 #include "base/numbers.h"
 #include "ledger/rows/totals.h"
 
+/* An import leaves only an account's past in doubt. */
+static bool is_certain(const struct ledger_account *account, uint64_t at) {
+    return account->balances.exact || (at == 0 && account->terms.state == LEDGER_IMPORTING);
+}
+
+static bool has_figures(enum flotilla_code code) {
+    return code == FLOTILLA_OK || code == FLOTILLA_INEXACT;
+}
+
 /* ---- one item ---- */
 
 enum flotilla_code flotilla_ledger_account(const struct flotilla_ledger *ledger, const char *id,
@@ -12,8 +21,10 @@ enum flotilla_code flotilla_ledger_account(const struct flotilla_ledger *ledger,
     const struct library_ledger_call call = {
         {.op = LEDGER_GET_ACCOUNT, .id = library_text_slice(id), .until = at}};
     const struct ledger_reply *reply = library_ledger_ask(ledger, call);
-    const enum flotilla_code code = library_ledger_report(ledger->db, reply);
-    if (code == FLOTILLA_OK)
+    enum flotilla_code code = library_ledger_report(ledger->db, reply);
+    if (code == FLOTILLA_OK && !is_certain(reply->accounts, at))
+        code = library_report_inexact(ledger->db);
+    if (has_figures(code))
         *ret_account = library_ledger_account(library_report_arena(ledger->db), reply->accounts);
     return code;
 }
@@ -42,7 +53,7 @@ struct list {
     struct arena arena;            /* of a page */
     struct ledger_account account; /* of a statement */
     uint64_t at;                   /* of a report */
-    bool exact;                    /* all pages of a statement or a report were */
+    bool exact;                    /* all pages were */
 };
 
 static bool deliver_accounts(struct list *list, const struct ledger_reply *page) {
@@ -80,6 +91,14 @@ static bool deliver_changes(struct list *list, const struct ledger_reply *page) 
     return true;
 }
 
+static bool is_exact(const struct ledger_request *request, const struct ledger_reply *page) {
+    if (request->op == LEDGER_LIST_PENDING || request->op == LEDGER_LIST_CHANGES) return true;
+    if (request->op != LEDGER_LIST_ACCOUNTS) return page->exact;
+    for (uint32_t i = 0; i < page->account_count; i++)
+        if (!is_certain(&page->accounts[i], request->until)) return false;
+    return true;
+}
+
 static enum flotilla_code read_pages(const struct flotilla_ledger *ledger,
                                      struct ledger_request request, struct list *list) {
     const struct ledger_reply *page;
@@ -90,11 +109,12 @@ static enum flotilla_code read_pages(const struct flotilla_ledger *ledger,
         page = library_ledger_ask(ledger, (struct library_ledger_call){request});
         request.cursor = page->cursor;
         list->at = page->at;
-        list->exact &= page->exact;
+        list->exact &= is_exact(&request, page);
         /* The first page is short, since the program may want only a few items. */
         if (request.op != LEDGER_LIST_PENDING) request.limit = LEDGER_PAGE_MAX;
     } while (page->result == LEDGER_DONE && list->deliver(list, page) && page->cursor.len > 0);
     arena_done(&list->arena);
+    if (page->result == LEDGER_DONE && !list->exact) return library_report_inexact(ledger->db);
     return library_ledger_report(
         ledger->db, page->result == LEDGER_DONE ? &(struct ledger_reply){LEDGER_DONE} : page);
 }
@@ -181,7 +201,7 @@ flotilla_ledger_statement(const struct flotilla_ledger *ledger, const char *acco
                                            .with_transfers = own.with_transfers != 0};
     struct list list = {.deliver = deliver_entries, .each_entry = each, .ctx = ctx};
     const enum flotilla_code code = read_pages(ledger, request, &list);
-    if (code != FLOTILLA_OK || !ret_statement) return code;
+    if (!has_figures(code) || !ret_statement) return code;
     struct arena *arena = library_report_arena(ledger->db);
     struct flotilla_account_statement *statement = arena_alloc(arena, sizeof(*statement));
     *statement = (struct flotilla_account_statement){
@@ -192,7 +212,7 @@ flotilla_ledger_statement(const struct flotilla_ledger *ledger, const char *acco
                        : NULL,
         .exact = list.exact};
     *ret_statement = statement;
-    return FLOTILLA_OK;
+    return code;
 }
 
 /* ---- reports on all accounts ---- */
@@ -210,11 +230,11 @@ enum flotilla_code flotilla_ledger_transfers(const struct flotilla_ledger *ledge
                                            .with_pending = own.with_pending != 0};
     struct list list = {.deliver = deliver_transfers, .each_transfer = each, .ctx = ctx};
     const enum flotilla_code code = read_pages(ledger, request, &list);
-    if (code != FLOTILLA_OK || !ret_period) return code;
+    if (!has_figures(code) || !ret_period) return code;
     struct flotilla_period *period = arena_alloc(library_report_arena(ledger->db), sizeof(*period));
     *period = (struct flotilla_period){.until = list.at, .exact = list.exact};
     *ret_period = period;
-    return FLOTILLA_OK;
+    return code;
 }
 
 struct sums {
@@ -255,7 +275,7 @@ flotilla_ledger_trial_balance(const struct flotilla_ledger *ledger, const char *
         code = library_report_text(
             ledger->db, FLOTILLA_TOO_LARGE,
             SLICE_LITERAL("a total does not fit into 128 bits; divide it by further prefixes"));
-    if (code == FLOTILLA_OK)
+    if (has_figures(code))
         *ret_balance = copy_trial_balance(library_report_arena(ledger->db), &sums.totals, &list);
     arena_done(&sums.arena);
     return code;

@@ -43,7 +43,15 @@ static struct flotilla_statement copy_page(struct arena *arena,
         .closing = from->has_closing ? closing : NULL};
 }
 
-/* False: it has failed, as reported. */
+enum flotilla_code library_report_inexact(struct flotilla *db) {
+    return library_report_text(
+        db, FLOTILLA_INEXACT,
+        SLICE_LITERAL("the answer could be wrong: the entries of that time are archived, the "
+                      "moment is not reached, an account is importing, or a repair or a raw write "
+                      "has changed the entries"));
+}
+
+/* False: it has no page. The report has its code either way. */
 static bool read_page(struct flotilla *db, const struct router_statement_request *request,
                       uint32_t timeout_ms, struct flotilla_statement *ret_page) {
     struct router_statement statement;
@@ -53,6 +61,7 @@ static bool read_page(struct flotilla *db, const struct router_statement_request
         code = library_statement(db->client, &statement, library_timeout_us(timeout_ms), &error);
     library_report_text(db, library_code(code), slice_from_buf(&error));
     if (code == ROUTER_OK) {
+        if (statement.has_closing && !statement.closing.exact) library_report_inexact(db);
         *ret_page = copy_page(library_report_arena(db), &statement);
         db->reports.last.counter_missing = statement.closing.missing;
     }
@@ -74,7 +83,8 @@ enum flotilla_code flotilla_statement(struct flotilla *db, struct flotilla_bytes
         .newest_first = own.newest_first != 0,
         .limit = own.limit,
         .cursor = own.cursor ? slice_from_text(own.cursor) : SLICE_EMPTY};
-    return read_page(db, &request, own.timeout_ms, ret_page) ? FLOTILLA_OK : db->reports.code;
+    (void)read_page(db, &request, own.timeout_ms, ret_page); /* the code tells */
+    return db->reports.code;
 }
 
 enum flotilla_code flotilla_balance(struct flotilla *db, struct flotilla_bytes key, uint64_t at,
@@ -85,5 +95,5 @@ enum flotilla_code flotilla_balance(struct flotilla *db, struct flotilla_bytes k
     if (!read_page(db, &request, timeout_ms, &page)) return db->reports.code;
     ASSERT(page.closing);
     *ret_balance = *page.closing;
-    return FLOTILLA_OK;
+    return db->reports.code;
 }

@@ -28,6 +28,7 @@ var (
 	ErrStandby       = fmt.Errorf("%w: standby", ErrInvalid)     // the cluster takes no writes
 	ErrNotFound      = fmt.Errorf("%w: not found", ErrNotDone)   // a ledger has no such account
 	ErrDamaged       = fmt.Errorf("%w: damaged", ErrNotDone)     // run `flotilla ledger check`
+	ErrInexact       = fmt.Errorf("%w: inexact", ErrNotDone)     // the figures could be wrong
 	ErrCompacted     = fmt.Errorf("%w: compacted", ErrNotDone)   // a watch's history is gone
 	ErrHistoryBroken = fmt.Errorf("%w: history broken", ErrCompacted)
 	// An operator has ended the transaction, the wait for a lock, the watch or the scan.

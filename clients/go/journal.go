@@ -53,7 +53,8 @@ type Statement struct {
 	Closing *Balance // as of Until, on the page that reaches there
 }
 
-// Statement returns a page of the counter's journaled adds.
+// Statement returns a page of the counter's journaled adds. If its closing balance may be wrong,
+// the page comes with an error that matches ErrInexact.
 func (c *Client) Statement(ctx context.Context, key string,
 	query StatementQuery) (Statement, error) {
 	request := &kv.StatementRequest{
@@ -65,14 +66,30 @@ func (c *Client) Statement(ctx context.Context, key string,
 		Limit:       query.Limit,
 	}
 	page, err := unary[kv.StatementResponse](c.reading(ctx), "Statement", request)
+	if err == nil && page.Closing != nil {
+		err = errorOfExactness(page.Closing.Exact)
+	}
 	return Statement{convert(page.Entries, entryOf), page.Cursor, balanceOf(page.Closing)}, err
 }
 
-// Balance returns what the counter held at a version of any age, by its journal. 0 is now.
+// Balance returns what the counter held at a version of any age, by its journal. 0 is now. A sum
+// that may be wrong comes with an error that matches ErrInexact.
 func (c *Client) Balance(ctx context.Context, key string, at Version) (*Balance, error) {
 	request := &kv.BalanceRequest{Key: []byte(key), At: uint64(at)}
 	answer, err := unary[kv.BalanceResponse](c.reading(ctx), "Balance", request)
+	if err == nil {
+		err = errorOfExactness(answer.Exact)
+	}
 	return balanceOf(answer), err
+}
+
+func errorOfExactness(exact bool) error {
+	if exact {
+		return nil
+	}
+	return &failure{kind: ErrInexact, text: "the answer could be wrong: the entries of that time " +
+		"are archived, the moment is not reached, an account is importing, or a repair or a raw " +
+		"write has changed the entries; a ledger returns it all the same after AllowInexact"}
 }
 
 func entryOf(e *kv.JournalEntry) Entry {

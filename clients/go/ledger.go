@@ -28,6 +28,8 @@ type Ledger struct {
 	client   *Client
 	name     string
 	changeID string // empty: each call draws one
+
+	allowsInexact bool
 }
 
 // Ledger returns the ledger of this name, which exists once it has an account.

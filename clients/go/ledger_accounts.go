@@ -122,6 +122,27 @@ func changedAccount(answer *kv.AccountResponse, err error) (Account, error) {
 	return account, nil
 }
 
+// AllowInexact returns the same ledger, whose reads also return figures that may be wrong. Their
+// field Exact is false then. By default, such reads fail with ErrInexact.
+func (l *Ledger) AllowInexact() *Ledger {
+	lenient := *l
+	lenient.allowsInexact = true
+	return &lenient
+}
+
+func (l *Ledger) checkExact(exact bool) error { return errorOfExactness(exact || l.allowsInexact) }
+
+// An import leaves only an account's past in doubt.
+func (l *Ledger) checkedAccounts(messages []*kv.Account, at Version) ([]Account, error) {
+	for _, each := range messages {
+		isImporting := each.GetState() == kv.AccountState_ACCOUNT_STATE_IMPORTING
+		if err := l.checkExact(each.GetBalances().GetExact() || at == 0 && isImporting); err != nil {
+			return nil, err
+		}
+	}
+	return convert(messages, accountOf), nil
+}
+
 // Account returns an account with its balances at a version of any age, or nil. 0 is now.
 func (l *Ledger) Account(ctx context.Context, id string, at Version) (*Account, error) {
 	request := &kv.GetAccountRequest{Ledger: l.name, Id: id, At: uint64(at)}
@@ -129,8 +150,11 @@ func (l *Ledger) Account(ctx context.Context, id string, at Version) (*Account, 
 	if err != nil || answer.Result == kv.LedgerResult_LEDGER_RESULT_NOT_FOUND {
 		return nil, err
 	}
-	account := accountOf(answer.Account)
-	return &account, nil
+	accounts, err := l.checkedAccounts([]*kv.Account{answer.Account}, at)
+	if err != nil {
+		return nil, err
+	}
+	return &accounts[0], nil
 }
 
 // Accounts lists those whose ids begin with the prefix, in order. All balances are of one moment.
@@ -147,7 +171,11 @@ func (l *Ledger) AccountsAt(ctx context.Context, prefix string, at Version,
 		request.Limit, request.Cursor = limit, cursor
 		a := l.client.reading(ctx)
 		page, err := callLedger[kv.ListAccountsResponse](a, "ListAccounts", request)
-		return convert(page.GetAccounts(), accountOf), page.GetCursor(), err
+		if err != nil {
+			return nil, "", err
+		}
+		accounts, err := l.checkedAccounts(page.Accounts, at)
+		return accounts, page.Cursor, err
 	})
 }
 
@@ -159,7 +187,10 @@ func (l *Ledger) NamedAccounts(ctx context.Context, ids []string, at Version) ([
 	}
 	request := &kv.ListAccountsRequest{Ledger: l.name, Ids: ids, At: uint64(at)}
 	page, err := callLedger[kv.ListAccountsResponse](l.client.reading(ctx), "ListAccounts", request)
-	return convert(page.GetAccounts(), accountOf), err
+	if err != nil {
+		return nil, err
+	}
+	return l.checkedAccounts(page.Accounts, at)
 }
 
 // Changes lists the account's opening and changes, the oldest first. The options may be nil.
@@ -223,6 +254,9 @@ func (l *Ledger) Statement(ctx context.Context, account string,
 		page, err := callLedger[kv.AccountStatementResponse](a, "AccountStatement", request)
 		if err == nil {
 			err = errorOfAccount(page.Result, page.Text, nil)
+		}
+		if err == nil {
+			err = l.checkExact(page.Exact)
 		}
 		if err != nil {
 			return nil, "", err

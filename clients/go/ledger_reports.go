@@ -26,6 +26,9 @@ func (l *Ledger) TrialBalance(ctx context.Context, prefixes []string,
 			Ledger: l.name, At: uint64(at), Prefixes: prefixes, Cursor: cursor}
 		a := l.client.reading(ctx)
 		page, err := callLedger[kv.TrialBalanceResponse](a, "TrialBalance", request)
+		if err == nil {
+			err = l.checkExact(page.Exact)
+		}
 		if err != nil {
 			return TrialBalance{}, err
 		}
@@ -93,6 +96,9 @@ func (l *Ledger) Transfers(ctx context.Context, options *PeriodOptions) *Transfe
 			Until: uint64(o.Until), WithPending: o.WithPending, Limit: limit, Cursor: cursor}
 		a := l.client.reading(ctx)
 		page, err := callLedger[kv.ListTransfersResponse](a, "ListTransfers", request)
+		if err == nil {
+			err = l.checkExact(page.Exact)
+		}
 		if err != nil {
 			return nil, "", err
 		}

@@ -214,7 +214,16 @@ func TestAnImportIsWrittenWhollyOrNotAtAll(t *testing.T) {
 	equal(t, must(l.ImportTransfers(ctx, []flotilla.NewTransfer{good}))[0].Err, nil)
 	equal(t, must(l.ImportTransfers(ctx, []flotilla.NewTransfer{good, bad}))[0].Err, nil)
 	for _, exact := range []bool{false, true} {
-		s := l.Statement(ctx, "new", nil)
+		_, err := l.Statement(ctx, "new", nil).All()
+		equal(t, errors.Is(err, flotilla.ErrInexact), !exact)
+		_, err = l.Account(ctx, "new", flotilla.VersionAt(then))
+		equal(t, errors.Is(err, flotilla.ErrInexact), !exact)
+		_, err = l.Transfers(ctx, nil).All()
+		equal(t, errors.Is(err, flotilla.ErrInexact), true) // "old" is never sealed
+		_, err = l.TrialBalance(ctx, nil, 0)
+		equal(t, errors.Is(err, flotilla.ErrInexact), true)
+		must(l.Accounts(ctx, "", nil).All())
+		s := l.AllowInexact().Statement(ctx, "new", nil)
 		entry := must(s.All())[0]
 		equal(t, []any{entry.Version.Time(), entry.Imported, s.Exact}, []any{then, true, exact})
 		must(l.Seal(ctx, "new"))

@@ -48,9 +48,8 @@ static const struct config_table statement_table = {
         "one that stands for those that are archived. The closing balance follows on standard "
         "error, and so does "
         "a cursor if entries are left; with --json they are a last object. A warning says if the "
-        "counter does not exist, or the cluster has not reached --until. Exit codes: 0 done, 2 "
-        "usage error, 3 timed out, 5 "
-        "permission denied.",
+        "counter does not exist. Exit codes: 0 done, 1 --until is not reached, or lies in a gap or "
+        "among archived entries, 2 usage error, 3 timed out, 5 permission denied.",
     .examples =
         "  flotilla ledger counter-statement acct/ada --newest-first --limit 10\n"
         "  flotilla ledger counter-statement acct/ada --after '2026-11-01 00:00' --until -1d\n",
@@ -259,7 +258,7 @@ static int print_statement(struct reading *reading, const struct statement_optio
     print_end(reading);
     warn_of_archive(reading);
     warn_of_early_end(reading);
-    return CMD_OK;
+    return reading->has_closing && !reading->closing.exact ? CMD_FAILED : CMD_OK;
 }
 
 static int print_balance(struct reading *reading) {

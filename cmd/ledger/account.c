@@ -9,12 +9,13 @@
 struct account_options {
     struct kv_options kv;
     struct config_list ids;
-    bool csv;
+    bool csv, allow_inexact;
 };
 
 static const struct config_option account_options[] = {
     KV_ENTRY(struct account_options, "at", CONFIG_TEXT, at, "now", "", 0, 0,
              "a version, a time (2026-12-26 14:05) or an age (-30d), however long ago"),
+    LEDGER_INEXACT_OPTION(struct account_options),
     LEDGER_OPTIONS(struct account_options),
 };
 
@@ -22,8 +23,8 @@ static const struct config_table account_table = {
     .command = "ledger account",
     .synopsis =
         "Prints an account's present terms, and its posted, held and available amounts now "
-        "or at a past moment. Exit codes: 0 exact, 1 there is no such account, or a warning "
-        "says why the amounts are not exact, 2 usage error, 3 timed out, 5 permission denied.",
+        "or at a past moment. Exit codes: 0 exact, 1 there is no such account, or the amounts "
+        "are not exact, 2 usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla ledger account shop ada\n"
                 "  flotilla ledger account shop ada --at '2026-12-01 00:00 UTC'\n",
     TABLE_OPTIONS(account_options),
@@ -36,6 +37,7 @@ static const struct config_option accounts_options[] = {
              .flag_only = true),
     OPTION_OF(struct account_options, "account", CONFIG_LIST, ids, "", "", 0, 0,
               "only this account, in place of a PREFIX; up to 1,000", .flag_only = true),
+    LEDGER_INEXACT_OPTION(struct account_options),
     LEDGER_CSV_OPTION(struct account_options),
     LEDGER_OPTIONS(struct account_options),
 };
@@ -46,13 +48,18 @@ static const struct config_table accounts_table = {
         "Lists the accounts whose ids begin with PREFIX, with their balances, in the order "
         "of their ids. All balances are of one moment. With --at, each row of CSV or tabs ends "
         "with that moment, and whether it is exact. Exit codes: 0 done, 1 an --account does not "
-        "exist, or the list --at a moment is not exact, 2 usage error, 3 timed out, 5 permission "
+        "exist, or the list is not exact, 2 usage error, 3 timed out, 5 permission "
         "denied.",
     .examples = "  flotilla ledger accounts shop\n"
                 "  flotilla ledger accounts shop seller/ --at '2026-12-01 00:00' --csv\n",
     TABLE_OPTIONS(accounts_options),
     LEDGER_OPERANDS(struct account_options, " [PREFIX]", 1, 2),
 };
+
+/* An import leaves only an account's past in doubt. */
+static bool is_certain(const struct ledger_account *account, uint64_t at) {
+    return account->balances.exact || (at == 0 && account->terms.state == LEDGER_IMPORTING);
+}
 
 /* ---- one account ---- */
 
@@ -88,6 +95,7 @@ static cJSON *account_json(const struct ledger_account *account) {
 }
 
 static int print_account(struct ledger_session *session, void *target) {
+    const struct account_options *options = target;
     struct ledger_request request = {.op = LEDGER_GET_ACCOUNT, .id = ledger_operand(session, 1)};
     struct buf out = {0};
     if (!ledger_parse_moment(session, "--at", session->options->at, &request.until))
@@ -95,6 +103,10 @@ static int print_account(struct ledger_session *session, void *target) {
     const struct ledger_reply *reply = ledger_ask(session, request);
     if (reply->result != LEDGER_DONE) return ledger_complain(session, reply);
     const struct ledger_account *account = reply->accounts;
+    if (!is_certain(account, request.until) && !options->allow_inexact) {
+        ledger_warn_not_exact(session, account->terms.state, request.until, account->balances.at);
+        return ledger_withhold_inexact(session);
+    }
     if (session->options->json) {
         kv_print_json_take(session->kv, account_json(account));
     } else {
@@ -165,6 +177,13 @@ static bool check_names(const struct ledger_session *session, const struct ledge
     return has_all;
 }
 
+/* NULL: there is none. */
+static const struct ledger_account *find_uncertain(const struct ledger_reply *page, uint64_t at) {
+    for (uint32_t i = 0; i < page->account_count; i++)
+        if (!is_certain(&page->accounts[i], at)) return &page->accounts[i];
+    return NULL;
+}
+
 static int print_accounts(struct ledger_session *session, void *target) {
     static const struct table_column columns[] = {{"account", TABLE_TEXT},
                                                   {"posted", TABLE_NUMBER},
@@ -185,6 +204,12 @@ static int print_accounts(struct ledger_session *session, void *target) {
     const struct ledger_reply *page;
     do {
         page = ledger_ask(session, request);
+        const struct ledger_account *uncertain = find_uncertain(page, request.until);
+        if (uncertain && !options->allow_inexact) {
+            ledger_listing_end(&listing, false);
+            ledger_warn_report_not_exact(session, request.until, uncertain->balances.at);
+            return ledger_withhold_inexact(session);
+        }
         add_accounts(&listing, page, &whole);
         request.cursor = page->cursor;
     } while (page->cursor.len > 0 && ledger_listing_flush(&listing));

@@ -18,7 +18,6 @@ struct archive_options {
     struct job_options job; /* only the target */
     char *until, *account, *key, *prefix;
     uint64_t file_bytes;
-    bool has_key_flag;
 };
 
 #define OPTION(...) OPTION_OF(struct archive_options, __VA_ARGS__)
@@ -38,16 +37,10 @@ static const struct config_option archive_option_table[] = {
     OPTION("file-bytes", CONFIG_U64, file_bytes, "8388608", "bytes", 1, UINT64_C(1) << 26,
            "begin another file after about this much"),
     JOB_OPTION(struct archive_options, "key-file", CONFIG_PATH, key_file, "",
-               "encrypt the files with the key in this file, as for a backup; only as a flag"),
+               "encrypt the files with the key in this file, as for a backup"),
     JOB_S3_OPTIONS(struct archive_options),
     KV_CONNECTION(struct archive_options),
 };
-
-/* A key that is configured for backups must not change the files that a script expects. */
-static void note_given(void *target, const char *name, bool on_command_line) {
-    struct archive_options *options = target;
-    if (on_command_line && strcmp(name, "key-file") == 0) options->has_key_flag = true;
-}
 
 static const struct config_table archive_table = {
     .command = COMMAND,
@@ -66,7 +59,6 @@ static const struct config_table archive_table = {
     .operands = "[LEDGER]",
     .operands_offset = offsetof(struct archive_options, kv.operands),
     .operands_max = 1,
-    .given = note_given,
 };
 
 /* ---- the port, whose functions block, and say why they fail ---- */
@@ -175,9 +167,7 @@ static int read_key(struct kv_session *kv, const struct archive_options *options
     const int exit_code = kv_ask_facts(kv, COMMAND, &facts);
     if (exit_code != CMD_OK) return exit_code;
     bool has_key = false;
-    if (!options->job.key_file[0])
-        buf_printf(&error, "--key-file is empty; give it a value, or leave it out");
-    else if (!feature_is_on(FEATURE_SLICED_ERASURES, facts.version))
+    if (!feature_is_on(FEATURE_SLICED_ERASURES, facts.version))
         buf_printf(&error,
                    "--key-file needs cluster version %u; see `flotilla admin upgrade status`",
                    feature_version(FEATURE_SLICED_ERASURES));
@@ -248,7 +238,7 @@ static int archive(struct ledger_session *session, const struct archive_options 
                    struct slice prefix) {
     struct backup_key key = {0};
     struct archiving archiving = {
-        .session = session, .job = &options->job, .key = options->has_key_flag ? &key : NULL};
+        .session = session, .job = &options->job, .key = options->job.key_file[0] ? &key : NULL};
     struct ledger_archiver_config config = {
         .port = {&archiving, submit, call, open_files, add_entry, store_file},
         .ledger = session->ledger,
@@ -260,9 +250,6 @@ static int archive(struct ledger_session *session, const struct archive_options 
     int exit_code = session->ledger.len > 0 ? CMD_OK : try_cluster(session->kv);
     if (exit_code == CMD_OK && archiving.key) exit_code = read_key(session->kv, options, &key);
     if (exit_code != CMD_OK) return exit_code;
-    if (!archiving.key && options->job.key_file[0])
-        common_complain_text(COMMAND,
-                             "the files are not encrypted; that needs --key-file as a flag");
     struct ledger_archiver *archiver = ledger_archiver_new(&config);
     const struct ledger_archiver_report *report = ledger_archiver_report(archiver);
     progress_init(&archiving.progress, "archived");
@@ -331,9 +318,11 @@ static int run_archive(struct kv_session *kv, void *target) {
 
 static int cmd_archive(const struct command_args *args) {
     struct archive_options options = {0};
-    if (!common_is_given_empty(args, "--account"))
-        return kv_main(args, &options, &options.kv, run_archive);
-    common_complain_text(COMMAND, "--account is empty; give it a value, or leave it out");
+    const char *empty = NULL;
+    if (common_is_given_empty(args, "--account")) empty = "--account";
+    if (common_is_given_empty(args, "--key-file")) empty = "--key-file";
+    if (!empty) return kv_main(args, &options, &options.kv, run_archive);
+    common_complain_text(COMMAND, "%s is empty; give it a value, or leave it out", empty);
     return CMD_USAGE;
 }
 

@@ -12,7 +12,7 @@ struct entries_options {
     struct kv_options kv;
     char *after, *until, *cursor;
     uint64_t limit;
-    bool newest_first, with_pending, with_transfers, csv;
+    bool newest_first, with_pending, with_transfers, csv, allow_inexact;
 };
 
 #define OPTION(...) OPTION_OF(struct entries_options, __VA_ARGS__)
@@ -32,6 +32,7 @@ static const struct config_option entries_options[] = {
            "print at most this many entries; 0: no limit"),
     OPTION("cursor", CONFIG_TEXT, cursor, "", "", 0, 0,
            "continue where the same command stopped at its --limit"),
+    LEDGER_INEXACT_OPTION(struct entries_options),
     LEDGER_CSV_OPTION(struct entries_options),
     LEDGER_OPTIONS(struct entries_options),
 };
@@ -42,7 +43,7 @@ static const struct config_table entries_table = {
                 "its kind, its amount and the posted balance after it, and the closing balance. "
                 "Pending movements are left out, so the statement can be given to a customer. With "
                 "--json, both balances are in a last object. Exit codes: 0 exact, 1 there is no "
-                "such account, or a warning says why the statement is not exact, 2 usage error, 3 "
+                "such account, or the statement is not exact, 2 usage error, 3 "
                 "timed out, 5 permission denied.",
     .examples = "  flotilla ledger entries shop ada --newest-first --limit 10\n"
                 "  flotilla ledger entries shop ada --after '2026-11-01 00:00' \\\n"
@@ -68,7 +69,7 @@ struct statement {
     uint64_t count;
     struct balance opening, closing;
     uint64_t reached; /* `until`, or the earlier moment that the cluster has reached */
-    bool exact;
+    bool exact, allows_inexact;
 };
 
 /* It wraps as ledger_posted does. */
@@ -264,12 +265,21 @@ static int finish(struct statement *statement) {
     return CMD_FAILED;
 }
 
+static int withhold(const struct statement *statement, const struct ledger_reply *page) {
+    const struct ledger_account *account = page->accounts;
+    ledger_warn_not_exact(statement->session, statement->terms.state, statement->request.until,
+                          account->has_balances ? account->balances.at : statement->reached);
+    return ledger_withhold_inexact(statement->session);
+}
+
 static int read_pages(struct statement *statement, uint64_t limit) {
     int exit_code = CMD_OK;
     do {
         statement->request.limit = (uint32_t)min_u64(limit - statement->count, LEDGER_PAGE_MAX);
         const struct ledger_reply *page = ledger_ask(statement->session, statement->request);
         exit_code = ledger_complain(statement->session, page);
+        if (exit_code == CMD_OK && !page->exact && !statement->allows_inexact)
+            exit_code = withhold(statement, page);
         if (exit_code == CMD_OK && statement->scales)
             exit_code = ledger_scales_learn(statement->scales, page);
         if (exit_code != CMD_OK) break;
@@ -290,7 +300,8 @@ static int print_statement(struct ledger_session *session, void *target) {
                                               .with_transfers = options->with_transfers,
                                               .cursor = slice_from_text(options->cursor)},
                                   .is_resumed = options->cursor[0] != 0,
-                                  .exact = true};
+                                  .exact = true,
+                                  .allows_inexact = options->allow_inexact};
     struct ledger_request *request = &statement.request;
     if (!kv_parse_moment(session->command, "--after", options->after, &request->after) ||
         !ledger_check_version(session, "--after", request->after) ||

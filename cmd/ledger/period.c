@@ -20,7 +20,7 @@
 struct period_options {
     struct kv_options kv;
     char *after, *until;
-    bool with_pending, csv;
+    bool with_pending, csv, allow_inexact;
 };
 
 #define OPTION(...) OPTION_OF(struct period_options, __VA_ARGS__)
@@ -32,6 +32,7 @@ static const struct config_option period_options[] = {
            "only transfers up to this version, time or age"),
     OPTION("with-pending", CONFIG_BOOL, with_pending, "false", "", 0, 0,
            "also pending transfers and the adjustments of their amounts"),
+    LEDGER_INEXACT_OPTION(struct period_options),
     LEDGER_CSV_OPTION(struct period_options),
     LEDGER_OPTIONS(struct period_options),
 };
@@ -194,13 +195,17 @@ static int check_ledger_exists(struct ledger_session *session) {
     return CMD_FAILED;
 }
 
-static int list_transfers(struct period *period) {
+static int list_transfers(struct period *period, bool allows_inexact) {
     const struct ledger_moment *moment = &period->listing.moment;
     int exit_code = CMD_OK;
     do {
         exit_code = take_page(period, ledger_ask(period->session, period->request));
     } while (exit_code == CMD_OK && period->request.cursor.len > 0);
     if (exit_code == CMD_OK && period->count == 0) exit_code = check_ledger_exists(period->session);
+    if (exit_code == CMD_OK && !moment->exact && !allows_inexact) {
+        ledger_warn_report_not_exact(period->session, period->request.until, moment->at);
+        exit_code = ledger_withhold_inexact(period->session);
+    }
     if (exit_code == CMD_OK) exit_code = print_sorted(period);
     ledger_listing_end(&period->listing, exit_code == CMD_OK);
     if (exit_code != CMD_OK || moment->exact) return exit_code;
@@ -224,7 +229,7 @@ static int print_period(struct ledger_session *session, void *target) {
     period.listing = ledger_listing_make_report(session, columns, options->csv);
     period.sorter = import_sorter_new(SORT_MEMORY_BYTES);
     if (period.listing.form != LEDGER_LISTING_JSON) period.scales = ledger_scales_new(session);
-    const int exit_code = list_transfers(&period);
+    const int exit_code = list_transfers(&period, options->allow_inexact);
     ledger_scales_free(period.scales);
     import_sorter_free(period.sorter);
     buf_done(&period.record);

@@ -55,6 +55,12 @@ void ledger_warn_report_not_exact(const struct ledger_session *session, uint64_t
                              (int)session->ledger.len, (const char *)session->ledger.data);
 }
 
+int ledger_withhold_inexact(const struct ledger_session *session) {
+    common_complain_text(session->command,
+                         "the figures could be wrong; to print them, give --allow-inexact");
+    return CMD_FAILED;
+}
+
 void ledger_warn_of_no_account(const struct ledger_session *session, struct slice prefix) {
     common_complain_text(session->command, "the ledger %.*s has no account%s",
                          (int)session->ledger.len, (const char *)session->ledger.data,

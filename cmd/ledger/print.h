@@ -4,6 +4,11 @@
 
 #include "cmd/ledger/session.h"
 
+/* For options with the member `allow_inexact`. */
+#define LEDGER_INEXACT_OPTION(type)                                                 \
+    OPTION_OF(type, "allow-inexact", CONFIG_BOOL, allow_inexact, "false", "", 0, 0, \
+              "print figures that may be wrong, as those of an archived time", .flag_only = true)
+
 /* Appends the name with which a line of `account` or `show` begins. */
 void ledger_begin_field(struct buf *out, const char *name);
 /* Appends a whole such line, unless the value is empty. */
@@ -16,6 +21,8 @@ void ledger_warn_not_exact(const struct ledger_session *session, enum ledger_sta
 /* The same for a report on many accounts. */
 void ledger_warn_report_not_exact(const struct ledger_session *session, uint64_t asked,
                                   uint64_t reached);
+/* After one of those two, in place of the figures. Returns the exit code. */
+int ledger_withhold_inexact(const struct ledger_session *session);
 /* A ledger exists only through its accounts, so the service takes a mistyped name for an empty one.
  */
 void ledger_warn_of_no_account(const struct ledger_session *session, struct slice prefix);

@@ -9,12 +9,13 @@
 
 struct trial_options {
     struct kv_options kv;
-    bool csv;
+    bool csv, allow_inexact;
 };
 
 static const struct config_option trial_options[] = {
     KV_ENTRY(struct trial_options, "at", CONFIG_TEXT, at, "now", "", 0, 0,
              "a version, a time (2026-12-26 14:05) or an age (-30d), however long ago"),
+    LEDGER_INEXACT_OPTION(struct trial_options),
     LEDGER_CSV_OPTION(struct trial_options),
     LEDGER_OPTIONS(struct trial_options),
 };
@@ -192,6 +193,10 @@ static int print_trial_balance(struct ledger_session *session, void *target) {
     do {
         exit_code = take_page(&trial, ledger_ask(session, trial.request));
     } while (exit_code == CMD_OK && trial.request.cursor.len > 0);
+    if (exit_code == CMD_OK && !trial.moment.exact && !options->allow_inexact) {
+        ledger_warn_report_not_exact(session, trial.request.until, trial.moment.at);
+        exit_code = ledger_withhold_inexact(session);
+    }
     if (exit_code == CMD_OK) {
         print_lines(&trial, options->csv);
         exit_code = judge(&trial);

@@ -249,13 +249,16 @@ export class Client {
 
   /** A page of the entries that journaled adds to this key have left, the oldest first. */
   async statement(key: Data, options: journals.StatementOptions = {}): Promise<journals.Statement> {
-    checkOptions(options, "after", "until", "newestFirst", "limit", "cursor", ...CALL_OPTIONS);
+    checkOptions(options, "after", "until", "newestFirst", "limit", "cursor", "allowInexact",
+      ...CALL_OPTIONS);
     return journals.statement(this.session, key, options);
   }
 
   /** What the key held at a moment of any age, by its journal; by default now. */
-  async balance(key: Data, options: CallOptions & { at?: Moment } = {}): Promise<journals.Balance> {
-    checkOptions(options, "at", ...CALL_OPTIONS);
+  async balance(
+    key: Data, options: CallOptions & journals.ExactnessOptions & { at?: Moment } = {},
+  ): Promise<journals.Balance> {
+    checkOptions(options, "at", "allowInexact", ...CALL_OPTIONS);
     return journals.balance(this.session, key, options);
   }
 

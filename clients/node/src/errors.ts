@@ -112,6 +112,11 @@ export class Ended extends Invalid {
   }
 }
 
+/** The figures of that moment are not known for certain. `allowInexact` returns them. */
+export class Inexact extends NotDone {
+  declare private readonly inexact: never;
+}
+
 /** The history that a watch needs is gone. Scan the keys, and watch after the scan's version. */
 export class Compacted extends NotDone {
   declare private readonly compacted: never;
@@ -133,7 +138,7 @@ export class Aborted extends NotDone {
 // Spelt out, since a bundler may rename the classes.
 for (const [value, kind] of Object.entries({
   FlotillaError, Refused, Unknown, NotDone, Unavailable, Conflict, Denied, Invalid, Compacted,
-  Aborted, Ended, Incomplete,
+  Aborted, Ended, Incomplete, Inexact,
 })) {
   Object.defineProperty(kind.prototype, "name", { value, writable: true, configurable: true });
 }

@@ -7,12 +7,12 @@ export type {
 } from "./client";
 export type { DeleteSpanOptions } from "./deletion";
 export {
-  Aborted, Compacted, Conflict, Denied, Ended, FlotillaError, HistoryBroken, Incomplete, Invalid,
-  NotDone, Refused, Standby, Unavailable, Unknown,
+  Aborted, Compacted, Conflict, Denied, Ended, FlotillaError, HistoryBroken, Incomplete, Inexact,
+  Invalid, NotDone, Refused, Standby, Unavailable, Unknown,
 } from "./errors";
 export type { HoldState, Reason } from "./errors";
 export type { Amounts, HoldEnd, HoldsOptions, OpenHolds } from "./holds";
-export type { Balance, Entry, Statement, StatementOptions } from "./journals";
+export type { Balance, Entry, ExactnessOptions, Statement, StatementOptions } from "./journals";
 export type { Lease, Lock } from "./leases";
 export { Damaged, Declined, Mismatch, NotFound } from "./ledger/answers";
 export type { TransferOutcome } from "./ledger/answers";

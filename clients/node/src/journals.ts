@@ -1,5 +1,5 @@
 // Reading a counter's journal: its statement, and its balance at any moment.
-import { Invalid } from "./errors";
+import { Inexact, Invalid } from "./errors";
 import { withJson } from "./json";
 import type { Session } from "./session";
 import { timeOf, toBytes, toMoment, type CallOptions, type Data, type Moment } from "./values";
@@ -7,7 +7,12 @@ import { KEY_VALUE, type BalanceResponse, type JournalEntry } from "./wire";
 
 const PAGE_ENTRIES_MAX = 1000;
 
-export interface StatementOptions extends CallOptions {
+export interface ExactnessOptions {
+  /** Figures that may be wrong come with `exact: false`. By default, the call throws Inexact. */
+  allowInexact?: boolean;
+}
+
+export interface StatementOptions extends CallOptions, ExactnessOptions {
   /** The entries after this moment, and up to `until`; by default all. */
   after?: Moment;
   until?: Moment;
@@ -66,6 +71,13 @@ export interface Statement {
   closing?: Balance;
 }
 
+export function checkExact(exact: boolean, { allowInexact }: ExactnessOptions): void {
+  if (exact || allowInexact === true) return;
+  throw new Inexact("the answer could be wrong: the entries of that time are archived, the moment "
+    + "is not reached, an account is importing, or a repair or a raw write has changed the "
+    + "entries; to get it all the same, give allowInexact: true");
+}
+
 function entryOf(told: JournalEntry): Entry {
   const { version, position, delta, sum, note, gap, rewritten, origin } = told;
   const entry: Entry = {
@@ -94,6 +106,7 @@ export async function statement(
     key: toBytes(key), after: toMoment(after), until: toMoment(until), newestFirst, limit, cursor,
   };
   const page = await session.unary(KEY_VALUE.Statement, request, session.reading(options));
+  if (page.closing) checkExact(page.closing.exact, options);
   return withJson({
     entries: page.entries.map(entryOf),
     cursor: page.cursor || undefined,
@@ -102,9 +115,11 @@ export async function statement(
 }
 
 export async function balance(
-  session: Session, key: Data, options: CallOptions & { at?: Moment },
+  session: Session, key: Data, options: CallOptions & ExactnessOptions & { at?: Moment },
 ): Promise<Balance> {
   const { at = 0n } = options;
   const request = { key: toBytes(key), at: toMoment(at) };
-  return balanceOf(await session.unary(KEY_VALUE.Balance, request, session.reading(options)));
+  const answer = await session.unary(KEY_VALUE.Balance, request, session.reading(options));
+  checkExact(answer.exact, options);
+  return balanceOf(answer);
 }

@@ -10,7 +10,7 @@ from ._client import AsyncClient
 from ._errors import (Compacted, Conflict, Damaged, Declined, Denied, Ended, Error,
                       HistoryBroken, HoldState, Invalid, Mismatch, NotDone, NotFound, Refused,
                       Standby, Unavailable, Unknown)
-from ._errors import Incomplete as Incomplete  # noqa: F401
+from ._errors import Incomplete as Incomplete, Inexact as Inexact  # noqa: F401
 from ._holds import OpenHolds
 from ._journals import Balance, Entry, Statement
 from ._leases import AsyncLease, AsyncLock

@@ -182,17 +182,17 @@ class AsyncClient:
 
     async def statement(self, key: Data, *, after: Moment | None = None,
                         until: Moment | None = None, newest_first: bool = False, limit: int = 100,
-                        cursor: str | None = None,
+                        cursor: str | None = None, allow_inexact: bool = False,
                         timeout: float | None = None) -> journals.Statement:
         """A page of the counter's journaled adds `after` one version or time, and up to `until`.
         For the next page, repeat the call with this one's `cursor`, which never expires."""
         request = journals.statement_request(key, after, until, newest_first, limit, cursor)
-        return await journals.statement(self._session, request, timeout)
+        return await journals.statement(self._session, request, allow_inexact, timeout)
 
-    async def balance(self, key: Data, at: Moment | None = None, *,
+    async def balance(self, key: Data, at: Moment | None = None, *, allow_inexact: bool = False,
                       timeout: float | None = None) -> journals.Balance:
         """What the counter holds, or by its journal held at a version or time of any age."""
-        return await journals.balance(self._session, key, at, timeout)
+        return await journals.balance(self._session, key, at, allow_inexact, timeout)
 
     def watch(self, prefix: Data | None = None, *, start: Data | None = None,
               end: Data | None = None, after: int = 0, ordered: bool = False,

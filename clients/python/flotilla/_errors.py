@@ -126,6 +126,10 @@ class Damaged(NotDone):
     """A raw write has damaged the ledger's rows. Run `flotilla ledger check`."""
 
 
+class Inexact(NotDone):
+    """The figures of that moment are not known for certain. `allow_inexact=True` returns them."""
+
+
 class Compacted(NotDone):
     """The history that a watch needs is gone. Scan the keys, and watch after the scan's version."""
 

@@ -4,7 +4,7 @@ import dataclasses
 import datetime
 from typing import Literal
 
-from ._errors import Invalid
+from ._errors import Inexact, Invalid
 from ._session import Session
 from ._values import Data, Moment, time_of, to_bytes, to_flag, to_int64, to_moment
 from .v1 import kv_pb2 as kv
@@ -95,6 +95,13 @@ def to_moment_or_zero(moment: Moment | None) -> int:
     return 0 if moment is None else to_moment(moment)
 
 
+def check_exact(exact: bool, allow_inexact: bool) -> None:
+    if not to_flag(allow_inexact) and not exact:
+        raise Inexact("the answer could be wrong: the entries of that time are archived, the "
+                      "moment is not reached, an account is importing, or a repair or a raw write "
+                      "has changed the entries; to get it all the same, give allow_inexact=True")
+
+
 def entry_of(told: kv.JournalEntry) -> Entry:
     kind = ENTRY_CLASSES.get(told.origin, Entry)
     return kind(told.version, told.position, int(told.delta), int(told.sum), told.note, told.gap,
@@ -119,15 +126,19 @@ def statement_request(key: Data, after: Moment | None, until: Moment | None, new
                                limit=limit, cursor=cursor)
 
 
-async def statement(session: Session, request: kv.StatementRequest,
+async def statement(session: Session, request: kv.StatementRequest, allow_inexact: bool,
                     timeout: float | None) -> Statement:
     page = kv.StatementResponse.FromString(await session.unary(
         "Statement", request.SerializeToString(), session.reading(timeout), False))
+    check_exact(page.closing.exact or not page.HasField("closing"), allow_inexact)
     return Statement(tuple(map(entry_of, page.entries)), page.cursor or None,
                      balance_of(page.closing) if page.HasField("closing") else None)
 
 
-async def balance(session: Session, key: Data, at: Moment | None, timeout: float | None) -> Balance:
+async def balance(session: Session, key: Data, at: Moment | None, allow_inexact: bool,
+                  timeout: float | None) -> Balance:
     request = kv.BalanceRequest(key=to_bytes(key), at=to_moment_or_zero(at))
-    return balance_of(kv.BalanceResponse.FromString(await session.unary(
+    told = balance_of(kv.BalanceResponse.FromString(await session.unary(
         "Balance", request.SerializeToString(), session.reading(timeout), False)))
+    check_exact(told.exact, allow_inexact)
+    return told

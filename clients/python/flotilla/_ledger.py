@@ -6,7 +6,7 @@ from typing import Any
 
 from . import _ledger_calls as calls
 from ._errors import Invalid, Unknown
-from ._journals import to_moment_or_zero
+from ._journals import check_exact, to_moment_or_zero
 from ._ledger_choices import NewLegs
 from ._ledger_lists import AsyncAccountStatement, AsyncListing, AsyncTransferListing, add_up
 from ._ledger_messages import (batch_requests, change_of, check, error_of, fill, outcomes_of,
@@ -22,6 +22,13 @@ from .v1 import ledger_pb2 as pb
 DECIMALS_MAX = 30
 PENDING_PAGE_MAX = 100
 ACCOUNT, TRANSFER = "an account's id", "a transfer's id"
+
+
+def checked_account(message: pb.Account, at: int, allow_inexact: bool) -> Account:
+    """An import leaves only an account's past in doubt."""
+    account = account_of(message)
+    check_exact(account.exact or (at == 0 and account.state == "importing"), allow_inexact)
+    return account
 
 
 class AsyncLedger:
@@ -106,7 +113,7 @@ class AsyncLedger:
         """Closes the account for good. Raises Declined while it has a balance or a held amount."""
         return await self._update(id, timeout, change_id, state=pb.ACCOUNT_STATE_CLOSED)
 
-    async def account(self, id: str, at: Moment | None = None, *,
+    async def account(self, id: str, at: Moment | None = None, *, allow_inexact: bool = False,
                       timeout: float | None = None) -> Account | None:
         """The account, or None. Its amounts are those of now, or of a version or time."""
         request = pb.GetAccountRequest(id=to_text(id, ACCOUNT), at=to_moment_or_zero(at))
@@ -114,11 +121,12 @@ class AsyncLedger:
         if answer.result == pb.LEDGER_RESULT_NOT_FOUND:
             return None
         check(answer)
-        return account_of(answer.account)
+        return checked_account(answer.account, request.at, allow_inexact)
 
     def accounts(self, prefix: str = "", *, at: Moment | None = None,
                  ids: Iterable[str] | None = None, limit: int | None = None,
-                 cursor: str | None = None, timeout: float | None = None) -> AsyncListing[Account]:
+                 cursor: str | None = None, allow_inexact: bool = False,
+                 timeout: float | None = None) -> AsyncListing[Account]:
         """The accounts whose ids begin with `prefix`, in their order, or those of up to 1,000 `ids`
         that exist. All amounts are of one moment: now, or `at`. `timeout` applies to each page."""
         if ids is not None and (prefix or limit or cursor):
@@ -134,11 +142,13 @@ class AsyncLedger:
                 return (), ""
             page = pb.ListAccountsResponse.FromString(
                 await self._read("ListAccounts", request, timeout))
-            return map(account_of, page.accounts), page.cursor
+            accounts = [checked_account(each, request.at, allow_inexact) for each in page.accounts]
+            return accounts, page.cursor
 
         return AsyncListing(read, limit, cursor)
 
     async def trial_balance(self, prefixes: Iterable[str] = (), *, at: Moment | None = None,
+                            allow_inexact: bool = False,
                             timeout: float | None = None) -> TrialBalance:
         """Sums all balances of one moment, by currency and prefix. An account counts under the
         longest of the `prefixes` that its id has, or under "". `timeout` applies to each page."""
@@ -149,6 +159,7 @@ class AsyncLedger:
             request.cursor = cursor
             page: pb.TrialBalanceResponse = pb.TrialBalanceResponse.FromString(
                 await self._read("TrialBalance", request, timeout))
+            check_exact(page.exact, allow_inexact)
             return page
 
         return await add_up(ask)
@@ -171,6 +182,7 @@ class AsyncLedger:
     def statement(self, account: str, *, after: Moment | None = None, until: Moment | None = None,
                   newest_first: bool = False, with_pending: bool = False,
                   with_transfers: bool = False, limit: int | None = None, cursor: str | None = None,
+                  allow_inexact: bool = False,
                   timeout: float | None = None) -> AsyncAccountStatement:
         """The account's entries `after` one version or time, and up to `until`. Those of pending
         transfers, voids and expiries come only `with_pending`. `with_transfers` gives each entry
@@ -184,6 +196,7 @@ class AsyncLedger:
             request.cursor, request.limit = cursor, limit
             page: pb.AccountStatementResponse = pb.AccountStatementResponse.FromString(
                 await self._read("AccountStatement", request, timeout))
+            check_exact(page.exact or page.result != pb.LEDGER_RESULT_DONE, allow_inexact)
             return page
 
         return AsyncAccountStatement(ask, limit, cursor)
@@ -301,6 +314,7 @@ class AsyncLedger:
 
     def transfers(self, *, after: Moment | None = None, until: Moment | None = None,
                   with_pending: bool = False, limit: int | None = None, cursor: str | None = None,
+                  allow_inexact: bool = False,
                   timeout: float | None = None) -> AsyncTransferListing:
         """The transfers `after` one version or time and up to `until`, each once and in no
         particular order. Pending ones and adjustments come only `with_pending`, declines never."""
@@ -312,6 +326,7 @@ class AsyncLedger:
             request.cursor, request.limit = cursor, limit
             page: pb.ListTransfersResponse = pb.ListTransfersResponse.FromString(
                 await self._read("ListTransfers", request, timeout))
+            check_exact(page.exact, allow_inexact)
             return page
 
         return AsyncTransferListing(ask, limit, cursor)

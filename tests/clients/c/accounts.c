@@ -179,6 +179,13 @@ Test(accounts, an_import_keeps_its_dates) {
     cr_assert(outcomes->code == FLOTILLA_OK && !outcomes->replayed);
     cr_assert_eq(flotilla_time_of_version(outcomes->version), YEAR_2017_MS);
     cr_assert_not(account_at("older", 0)->balances->exact);
+    const struct flotilla_account *then = NULL;
+    const struct flotilla_trial_balance *sums = NULL;
+    const uint64_t at = flotilla_version_of_time(YEAR_2017_MS);
+    EXPECT(flotilla_ledger_account(&shop, "older", at, &then), FLOTILLA_INEXACT);
+    cr_assert_not(then->balances->exact);
+    EXPECT(flotilla_ledger_trial_balance(&shop, NULL, 0, at, &sums), FLOTILLA_INEXACT);
+    cr_assert_not(sums->exact);
     OK(flotilla_ledger_seal(&shop, "older"));
     cr_assert(account_at("older", 0)->balances->exact);
 }

@@ -115,8 +115,12 @@ static bool show_change(void *ctx, const struct flotilla_recorded_change *change
     return true;
 }
 
+static bool has_figures(enum flotilla_code code) {
+    return code == FLOTILLA_OK || code == FLOTILLA_INEXACT;
+}
+
 static const char *result_of(enum flotilla_code code, enum flotilla_refusal refusal) {
-    if (code == FLOTILLA_OK) return "done";
+    if (has_figures(code)) return "done";
     if (code == FLOTILLA_UNKNOWN) return "unknown";
     if (code == FLOTILLA_INVALID) return "invalid";
     if (code == FLOTILLA_DENIED) return "denied";
@@ -150,7 +154,7 @@ static enum flotilla_code set_terms(bool opens) {
 static enum flotilla_code get_account(void) {
     const struct flotilla_account *account;
     const enum flotilla_code code = flotilla_ledger_account(&shop, "ada", 11, &account);
-    if (code == FLOTILLA_OK) show_account(NULL, account);
+    if (has_figures(code)) show_account(NULL, account);
     return code;
 }
 
@@ -159,7 +163,7 @@ static enum flotilla_code read_statement(struct flotilla_account_statement_optio
     options.size = sizeof(options);
     const enum flotilla_code code =
         flotilla_ledger_statement(&shop, "ada", &options, show_entry, NULL, &statement);
-    if (code != FLOTILLA_OK) return code;
+    if (!has_figures(code)) return code;
     TEXT(statement, currency);
     NUMBER(statement, decimals);
     show_balances(statement->closing);
@@ -210,7 +214,7 @@ static enum flotilla_code read_trial_balance(void) {
     const struct flotilla_trial_balance *balance;
     const enum flotilla_code code =
         flotilla_ledger_trial_balance(&shop, (const char *[]){"a", "b"}, 2, 11, &balance);
-    if (code != FLOTILLA_OK) return code;
+    if (!has_figures(code)) return code;
     for (size_t i = 0; i < balance->total_count; i++) {
         const struct flotilla_ledger_total *total = balance->totals[i];
         TEXT(total, currency);
@@ -232,7 +236,7 @@ static enum flotilla_code read_period(void) {
     const struct flotilla_period *period;
     const enum flotilla_code code =
         flotilla_ledger_transfers(&shop, &options, show_transfer, NULL, &period);
-    if (code != FLOTILLA_OK) return code;
+    if (!has_figures(code)) return code;
     NUMBER(period, until);
     NUMBER(period, exact);
     return code;

@@ -183,7 +183,15 @@ withBooks("an import is written wholly or not at all", async ({ books }) => {
   assert.deepEqual(await errors([good]), [undefined]);
   assert.deepEqual(await errors([good, bad]), [undefined, "Declined"]);
   for (const exact of [false, true]) {
-    const statement = books.statement("new");
+    if (!exact) {
+      for (const read of [
+        () => books.statement("new").toArray(), () => books.account("new", { at: time }),
+        () => books.accounts("", { at: time }).toArray(), () => books.trialBalance(),
+        () => books.transfers().toArray(),
+      ]) await assert.rejects(read, { name: "Inexact" });
+      assert.equal((await books.account("new")).state, "importing");
+    }
+    const statement = books.statement("new", { allowInexact: !exact });
     const [entry] = await statement.toArray();
     assert.deepEqual([entry.time, entry.imported, statement.exact], [time, true, exact]);
     await books.seal("new");

@@ -5,6 +5,7 @@ import { Client, ifExists, put } from "../../../clients/node/dist/index.js";
 
 const db = new Client(process.argv[2], { timeoutMs: 60_000 });
 const shop = db.ledger("shop");
+const any = { allowInexact: true };
 const legs = { ada: -5, bob: 5 };
 const terms = { floor: -1, ceiling: 2, data: "note", changeId: "mine" };
 const page = { limit: 7, cursor: "here" };
@@ -20,10 +21,11 @@ const calls = {
   unfreeze: () => shop.unfreeze("ada"),
   close: () => shop.closeAccount("ada"),
   seal: () => shop.seal("ada"),
-  account: () => shop.account("ada", { at: 11n }),
-  accounts: () => shop.accounts("a", page),
-  statement: () => shop.statement("ada", { after: 11n, until: 12n, withPending: true, ...page }),
-  latest: () => shop.statement("ada", { newestFirst: true }),
+  account: () => shop.account("ada", { at: 11n, ...any }),
+  accounts: () => shop.accounts("a", { ...page, ...any }),
+  statement: () => shop.statement(
+    "ada", { after: 11n, until: 12n, withPending: true, ...page, ...any }),
+  latest: () => shop.statement("ada", { newestFirst: true, ...any }),
   pending: () => shop.pending("ada", page),
   transfer: () => shop.transfer("order", legs, { data: "note", also }),
   authorize: () => shop.authorize("order", legs, { expiresInMs: 8000 }),
@@ -36,11 +38,11 @@ const calls = {
     [{ id: "order", legs, time: new Date(9000) }], { dryRun: true }),
   real_import: () => shop.importTransfers([{ id: "order", legs, time: new Date(9000) }]),
   adjust: () => shop.adjust("order", "first", { legs, expiresInMs: 8000 }),
-  trial_balance: () => shop.trialBalance(["a", "b"], { at: 11n }),
-  transfers: () => shop.transfers({ after: 11n, until: 12n, withPending: true, ...page }),
-  detailed: () => shop.statement("ada", { withTransfers: true }),
-  past_accounts: () => shop.accounts("a", { at: 11n }),
-  named_accounts: () => shop.accounts("", { ids: ["ada", "bob"], at: 11n }),
+  trial_balance: () => shop.trialBalance(["a", "b"], { at: 11n, ...any }),
+  transfers: () => shop.transfers({ after: 11n, until: 12n, withPending: true, ...page, ...any }),
+  detailed: () => shop.statement("ada", { withTransfers: true, ...any }),
+  past_accounts: () => shop.accounts("a", { at: 11n, ...any }),
+  named_accounts: () => shop.accounts("", { ids: ["ada", "bob"], at: 11n, ...any }),
   past_pending: () => shop.pending("ada", { at: 11n }),
   choose: () => shop.transfer("order", { promo: { upTo: 8 }, cash: "all", bob: "rest" }),
   force: () => shop.transfer("order", legs, { forced: true }),

@@ -76,10 +76,11 @@ withKeys("a statement pages both ways, and shows a gap", async ({ db, key }) => 
   assert.ok(Math.abs(time - Date.now()) < 600_000);
   assert.deepEqual(lines(await db.statement(key, { after: new Date(time - 1) })), all);
   assert.equal(JSON.parse(JSON.stringify(last)).entries[0].delta, String(WIDE));
-  assert.deepEqual(await db.balance(key, { at: bypass.version }),
+  await assert.rejects(db.balance(key, { at: bypass.version }), { name: "Inexact" });
+  assert.deepEqual(await db.balance(key, { at: bypass.version, allowInexact: true }),
     { sum: 11n, gap: true, exact: false, at: bypass.version });
   for (const [at, sum] of [[new Date(0), 0n], [new Date(8e15), WIDE + 100n]]) {
-    assert.equal((await db.balance(key, { at })).sum, sum);
+    assert.equal((await db.balance(key, { at, allowInexact: true })).sum, sum);
   }
 });
 

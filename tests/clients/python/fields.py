@@ -9,6 +9,7 @@ from flotilla import ALL, REST, NewTransfer, if_exists, put, up_to
 LEGS = {"ada": -5, "bob": 5}
 TERMS = {"floor": -1, "ceiling": 2, "data": "note", "change_id": "mine"}
 PAGE = {"limit": 7, "cursor": "here"}
+ANY = {"allow_inexact": True}
 ALSO = [if_exists("0"), if_exists("1"), put("key", "value")]
 FLAGS = {"forced": True, "keep_open": True, "may_exceed": True}
 TIME = datetime.datetime.fromtimestamp(9, datetime.UTC)
@@ -22,10 +23,11 @@ CALLS = {
     "unfreeze": lambda: shop.unfreeze("ada"),
     "close": lambda: shop.close_account("ada"),
     "seal": lambda: shop.seal("ada"),
-    "account": lambda: shop.account("ada", 11),
-    "accounts": lambda: shop.accounts("a", **PAGE),
-    "statement": lambda: shop.statement("ada", after=11, until=12, with_pending=True, **PAGE),
-    "latest": lambda: shop.statement("ada", newest_first=True),
+    "account": lambda: shop.account("ada", 11, **ANY),
+    "accounts": lambda: shop.accounts("a", **PAGE, **ANY),
+    "statement": lambda: shop.statement("ada", after=11, until=12, with_pending=True, **PAGE,
+                                        **ANY),
+    "latest": lambda: shop.statement("ada", newest_first=True, **ANY),
     "pending": lambda: shop.pending("ada", **PAGE),
     "transfer": lambda: shop.transfer("order", LEGS, data="note", also=ALSO),
     "authorize": lambda: shop.authorize("order", LEGS, expires_in=8),
@@ -37,11 +39,11 @@ CALLS = {
     "import": lambda: shop.import_transfers([NewTransfer("order", LEGS, time=TIME)], dry_run=True),
     "real_import": lambda: shop.import_transfers([NewTransfer("order", LEGS, time=TIME)]),
     "adjust": lambda: shop.adjust("order", "first", LEGS, expires_in=8),
-    "trial_balance": lambda: shop.trial_balance(["a", "b"], at=11),
-    "transfers": lambda: shop.transfers(after=11, until=12, with_pending=True, **PAGE),
-    "detailed": lambda: shop.statement("ada", with_transfers=True),
-    "past_accounts": lambda: shop.accounts("a", at=11),
-    "named_accounts": lambda: shop.accounts(ids=["ada", "bob"], at=11),
+    "trial_balance": lambda: shop.trial_balance(["a", "b"], at=11, **ANY),
+    "transfers": lambda: shop.transfers(after=11, until=12, with_pending=True, **PAGE, **ANY),
+    "detailed": lambda: shop.statement("ada", with_transfers=True, **ANY),
+    "past_accounts": lambda: shop.accounts("a", at=11, **ANY),
+    "named_accounts": lambda: shop.accounts(ids=["ada", "bob"], at=11, **ANY),
     "past_pending": lambda: shop.pending("ada", at=11),
     "choose": lambda: shop.transfer("order", {"promo": up_to(8), "cash": ALL, "bob": REST}),
     "force": lambda: shop.transfer("order", LEGS, forced=True),

@@ -66,13 +66,40 @@ class Archive(unittest.TestCase):
         self.assertIn("archived 0 rows", self.archive("--prefix", "acct/", until=first))
         self.assertEqual([(e.origin, e.delta, e.sum, e.gap) for e in entries(self.db, "acct/a")],
                          [("opening", 2105, 2105, False), ("added", -3, 2102, False)])
-        self.assertEqual([self.db.balance("acct/a", at).exact for at in (first, second)],
-                         [False, True])
+        self.assertEqual([self.db.balance("acct/a", at, allow_inexact=True).exact
+                          for at in (first, second)], [False, True])
+        self.assertRaises(flotilla.Inexact, self.db.balance, "acct/a", first)
+        self.assertRaises(flotilla.Inexact, self.db.statement, "acct/a", until=first)
         self.assertIn("archived",
                       command(self.servers, "ledger", "balance", "acct/a", "--at", first, code=1))
 
         self.import_files()
         self.assertEqual({key: content(entries(self.db, key)) for key in before}, before)
+
+    def test_the_figures_of_an_archived_moment_come_only_on_request(self) -> None:
+        shop = self.db.ledger("past")
+        fill(shop)
+        at = shop.transfer("first", {"ada": -1, "bob": 1}).version
+        shop.transfer("second", {"ada": -1, "bob": 1})
+        self.archive("past")
+        reads: list[Any] = [lambda **more: shop.account("ada", at, **more),
+                            lambda **more: shop.trial_balance(at=at, **more),
+                            lambda **more: list(shop.accounts(at=at, **more)),
+                            lambda **more: list(shop.statement("ada", until=at, **more)),
+                            lambda **more: list(shop.transfers(until=at, **more))]
+        for read in reads:
+            self.assertRaisesRegex(flotilla.Inexact, "allow_inexact", read)
+            read(allow_inexact=True)
+        for name, *rest in (("account", "ada", "--at"), ("accounts", "--at"),
+                            ("trial-balance", "--at"), ("entries", "ada", "--until"),
+                            ("transfers", "--until")):
+            words = ["ledger", name, "past", *rest, at, "--csv" if name != "account" else "--json",
+                     "--router", self.servers.router_address]
+            code, out, error = cluster.run(words)
+            self.assertEqual((code, out, "--allow-inexact" in error), (1, "", True), name)
+            self.assertNotEqual(cluster.run([*words, "--allow-inexact"])[1], "")
+        for name, *rest in ["account", "ada"], ["trial-balance"], ["entries", "ada"]:
+            command(self.servers, "ledger", name, "past", *rest)
 
     def test_encrypted_files_come_back_only_with_their_key(self) -> None:
         key, other = (pathlib.Path(self.servers.path(name)) for name in ("key", "other-key"))
@@ -86,7 +113,10 @@ class Archive(unittest.TestCase):
         self.archive("sealed", "--key-file", f"{key}.missing", code=2)
         self.assertEqual(movements(books, "ada"), before)
 
-        self.archive("sealed", "--key-file", key)
+        words = ["ledger", "archive", "sealed", "--until", "now", "--to", str(self.directory),
+                 "--router", self.servers.router_address]
+        subprocess.run([cluster.BIN, *words], check=True,
+                       env={**cluster.environment(), "FLOTILLA_KEY_FILE": str(key)})
         file, = self.directory.glob("*.jsonl*")
         self.assertEqual(file.suffix, ".enc")
         self.assertNotIn(b"sealed", file.read_bytes())
@@ -134,11 +164,11 @@ class Archive(unittest.TestCase):
         _, _, _, _, posted, held = before["ada"][-20]
         self.assertEqual(movements(shop, "ada")[:20],
                          [(until, None, "opening", posted, posted, held), *before["ada"][-19:]])
-        past = [shop.account("ada", at) for at in (until - 1, until)]
+        past = [shop.account("ada", at, allow_inexact=True) for at in (until - 1, until)]
         self.assertEqual([account and account.exact for account in past], [False, True])
         for after, end, exact in ((until - 1, None, False), (None, until - 1, False),
                                   (until, None, True), (None, None, True)):
-            statement = shop.statement("ada", after=after, until=end)
+            statement = shop.statement("ada", after=after, until=end, allow_inexact=not exact)
             list(statement)
             self.assertEqual(statement.exact, exact, (after, end))
         self.assertTrue(shop.transfer("buy-0", {"ada": -1, "bob": 1}).replayed)
@@ -178,7 +208,7 @@ class Archive(unittest.TestCase):
 
         command(self.servers, "ledger", "drop", "mended", "--yes")
         command(self.servers, "import", stale, code=1)
-        self.assertEqual(list(self.db.scan("@ledger:mended/")), [])
+        self.assertEqual([row.key for row in self.db.scan("@ledger:mended/")], [b"@ledger:mended/"])
 
     def test_entries_stay_unless_their_file_reads_back(self) -> None:
         self.db.write(add("cloud/a", 1, note="rent"), add("cloud/b", 2, note="rent"))

@@ -69,7 +69,7 @@ class Copies(unittest.TestCase):
                       command(self.target, "import", self.export("marked/")))
         self.assertTrue(entries(self.copy, "marked/put")[0].rewritten)
         self.assertTrue(entries(self.copy, "marked/back")[1].gap)
-        self.assertFalse(self.copy.balance("marked/back", unseen).exact)
+        self.assertFalse(self.copy.balance("marked/back", unseen, allow_inexact=True).exact)
 
     def test_a_changed_version_is_damage(self) -> None:
         self.db.write(add("changed/a", 1, note="opened"))

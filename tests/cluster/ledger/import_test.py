@@ -238,7 +238,7 @@ class Import(unittest.TestCase):
         with subprocess.Popen([cluster.BIN, "ledger", "import", self.name, *flags],
                               env=self.environment, stdout=subprocess.DEVNULL) as first:
             probe = ["ledger", "entries", self.name, oldest, "--json", "--timeout-ms", "60000",
-                     "--router", self.servers.router_address]
+                     "--allow-inexact", "--router", self.servers.router_address]
             while first.poll() is None and '"transfer"' not in cluster.run(probe)[1]:
                 pass
             first.send_signal(signal.SIGKILL)

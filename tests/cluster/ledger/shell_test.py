@@ -116,9 +116,9 @@ class Shell(unittest.TestCase):
         failed = self.shell("ledger", "balance", "till", "--at", tomorrow, code=1)
         self.assertEqual(failed.stdout, "")
         self.assertIn("has only reached", failed.stderr)
-        self.assertIn("has only reached",
-                      self.shell("ledger", "statement", "till", "--until", tomorrow).stderr)
-        closing = self.objects("ledger", "statement", "till", "--until", tomorrow)[-1]["closing"]
+        failed = self.shell("ledger", "statement", "till", "--until", tomorrow, "--json", code=1)
+        self.assertIn("has only reached", failed.stderr)
+        closing = json.loads(failed.stdout.splitlines()[-1])["closing"]
         self.assertEqual((closing["sum"], closing["gap"], closing["exact"]), (5, False, False))
         soon = int(self.one("ledger", "balance", "till")["at"]) + 500 * MILLISECOND
         told = self.one("ledger", "balance", "till", "--at", str(soon))

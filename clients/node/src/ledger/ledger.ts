@@ -7,6 +7,7 @@ import type {
   TransferResponse__Output as TransferResponse,
 } from "../generated/flotilla/v1/TransferResponse";
 import type { UpdateAccountRequest } from "../generated/flotilla/v1/UpdateAccountRequest";
+import { checkExact, type ExactnessOptions } from "../journals";
 import { withJson } from "../json";
 import { asFailure, Code, Failure } from "../link";
 import type { Attempts, Session } from "../session";
@@ -48,7 +49,7 @@ export interface OpenOptions extends AccountChange, ChangeOptions {
 
 export interface TransferOptions extends TransferExtras, CallOptions {}
 
-export interface AccountStatementOptions extends ListOptions {
+export interface AccountStatementOptions extends ListOptions, ExactnessOptions {
   /** The entries after this moment, and up to `until`; by default all. */
   after?: Moment;
   until?: Moment;
@@ -59,14 +60,14 @@ export interface AccountStatementOptions extends ListOptions {
   withTransfers?: boolean;
 }
 
-export interface AccountsOptions extends ListOptions {
+export interface AccountsOptions extends ListOptions, ExactnessOptions {
   /** The moment of all balances; by default now. */
   at?: Moment;
   /** Only those of up to 1,000 accounts that exist. It excludes a prefix, `limit` and `cursor`. */
   ids?: readonly string[];
 }
 
-export interface PeriodOptions extends ListOptions {
+export interface PeriodOptions extends ListOptions, ExactnessOptions {
   /** The transfers after this moment, and up to `until`; by default all. */
   after?: Moment;
   until?: Moment;
@@ -103,6 +104,14 @@ function toEach<Given, Message>(
 ): Message[] {
   if (Array.isArray(transfers)) return Array.from(transfers, (each: Given) => convert(each));
   throw new TypeError(`expected an array of transfers, not ${kindOf(transfers)}`);
+}
+
+/** An import leaves only an account's past in doubt. */
+function checked(
+  account: Account & Balances, options: ExactnessOptions & { at?: Moment },
+): Account & Balances {
+  checkExact(account.exact || (!options.at && account.state === "importing"), options);
+  return account;
 }
 
 function doneOf(answer: TransferResponse, asked?: TransferMessage): Done<Transfer> {
@@ -189,19 +198,19 @@ export class Ledger {
 
   /** Its present terms, and its balances now or `at` a moment of any age; or undefined. */
   async account(
-    id: string, options: CallOptions & { at?: Moment } = {},
+    id: string, options: CallOptions & ExactnessOptions & { at?: Moment } = {},
   ): Promise<(Account & Balances) | undefined> {
-    checkOptions(options, "at", ...CALL_OPTIONS);
+    checkOptions(options, "at", "allowInexact", ...CALL_OPTIONS);
     const { at = 0n } = options;
     const request = { id: toText(id, "an account's id"), at: toMoment(at) };
     const answer = await this.call(LEDGER.GetAccount, request, this.session.reading(options));
     if (answer.result === "LEDGER_RESULT_NOT_FOUND") return undefined;
-    return accountWithBalancesOf(promised(answer.account));
+    return checked(accountWithBalancesOf(promised(answer.account)), options);
   }
 
   /** The accounts whose ids begin with the prefix, in order. All balances are of one moment. */
   accounts(prefix = "", options: AccountsOptions = {}): List<Account & Balances> {
-    checkOptions(options, "at", "ids", ...LIST_OPTIONS);
+    checkOptions(options, "at", "ids", "allowInexact", ...LIST_OPTIONS);
     const request = { prefix: toText(prefix, "a prefix"), ...toAt(options.at) };
     const ids = options.ids === undefined ? undefined : toTexts(options.ids, "an account's id");
     if (ids && (prefix || options.limit || options.cursor)) {
@@ -211,7 +220,7 @@ export class Ledger {
       if (ids?.length === 0) return [[], ""]; // the server would list all
       const fields = { ...request, ...ids ? { ids } : wanted };
       const page = await this.call(LEDGER.ListAccounts, fields, this.session.reading(options));
-      return [page.accounts.map(accountWithBalancesOf), page.cursor];
+      return [page.accounts.map((each) => checked(accountWithBalancesOf(each), options)), page.cursor];
     }, options);
   }
 
@@ -220,12 +229,16 @@ export class Ledger {
    * the prefixes that its id has, or under "". `timeoutMs` applies to each page.
    */
   async trialBalance(
-    prefixes: readonly string[] = [], options: CallOptions & { at?: Moment } = {},
+    prefixes: readonly string[] = [], options: CallOptions & ExactnessOptions & { at?: Moment } = {},
   ): Promise<TrialBalance> {
-    checkOptions(options, "at", ...CALL_OPTIONS);
+    checkOptions(options, "at", "allowInexact", ...CALL_OPTIONS);
     const request = { prefixes: toTexts(prefixes, "a prefix"), ...toAt(options.at) };
-    return addUp((cursor) =>
-      this.call(LEDGER.TrialBalance, { ...request, cursor }, this.session.reading(options)));
+    return addUp(async (cursor) => {
+      const attempts = this.session.reading(options);
+      const page = await this.call(LEDGER.TrialBalance, { ...request, cursor }, attempts);
+      checkExact(page.exact, options);
+      return page;
+    });
   }
 
   /** The account's opening and changes, the oldest first. Without it, this throws NotFound. */
@@ -243,7 +256,7 @@ export class Ledger {
   /** The account's entries, the oldest first. Without such an account, it throws NotFound. */
   statement(account: string, options: AccountStatementOptions = {}): AccountStatement {
     checkOptions(options, "after", "until", "newestFirst", "withPending", "withTransfers",
-      ...LIST_OPTIONS);
+      "allowInexact", ...LIST_OPTIONS);
     const { after = 0n, until = 0n, newestFirst, withPending } = options;
     const request = {
       account: toText(account, "an account's id"), after: toMoment(after), until: toMoment(until),
@@ -253,18 +266,21 @@ export class Ledger {
       const attempts = this.session.reading(options);
       const page = await this.call(LEDGER.AccountStatement, { ...request, ...wanted }, attempts);
       check(page);
+      checkExact(page.exact, options);
       return page;
     }, options);
   }
 
   /** The transfers of a period, each once and in no particular order. Declines are left out. */
   transfers(options: PeriodOptions = {}): TransferList {
-    checkOptions(options, "after", "until", "withPending", ...LIST_OPTIONS);
+    checkOptions(options, "after", "until", "withPending", "allowInexact", ...LIST_OPTIONS);
     const { after = 0n, until = 0n, withPending } = options;
     const request = { after: toMoment(after), until: toMoment(until), withPending };
-    return new TransferList((wanted) => {
+    return new TransferList(async (wanted) => {
       const attempts = this.session.reading(options);
-      return this.call(LEDGER.ListTransfers, { ...request, ...wanted }, attempts);
+      const page = await this.call(LEDGER.ListTransfers, { ...request, ...wanted }, attempts);
+      checkExact(page.exact, options);
+      return page;
     }, options);
   }
 

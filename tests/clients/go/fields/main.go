@@ -175,7 +175,7 @@ func main() {
 		log.Fatal(err)
 	}
 	defer db.Close()
-	shop = db.Ledger("shop")
+	shop = db.Ledger("shop").AllowInexact()
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		answer, err := call(input.Text())
 		if err != nil {
