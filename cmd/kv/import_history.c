@@ -4,6 +4,7 @@
 
 #include "base/numbers.h"
 #include "clients/c/retry.h"
+#include "cmd/ledger/watched_history.h"
 #include "cmd/moment.h"
 #include "txn/journal/entry.h"
 #include "txn/safeguards.h"
@@ -81,11 +82,15 @@ static int await_moment(struct import_history *history, uint64_t moment) {
 
 static int copy_ledgers(struct import_history *history) {
     history->copying = (struct kv_copying){history->session, COMMAND};
-    kv_copying_start(&history->copying, (struct ledger_copier_config){
-                                            .task = LEDGER_TASK_IMPORT,
-                                            .cluster_version = history->cluster.version,
-                                            .source = export_ledgers_source(&history->ledgers),
-                                            .accepts_damage = history->accepts_damage});
+    const uint64_t as_of = history->ledgers.check->as_of;
+    const struct ledger_copier_config config = {.task = LEDGER_TASK_IMPORT,
+                                                .cluster_version = history->cluster.version,
+                                                .source = export_ledgers_source(&history->ledgers),
+                                                .history = ledger_watched_history(history->session),
+                                                .moment =
+                                                    as_of > 0 ? as_of : history->newest_moment,
+                                                .accepts_damage = history->accepts_damage};
+    kv_copying_start(&history->copying, config);
     for (const struct export_ledger *each = history->ledgers.first; each; each = each->next) {
         enum ledger_earlier earlier = LEDGER_EARLIER_UNKNOWN;
         if (each->first_line < history->from_line) earlier = LEDGER_EARLIER_BEGUN;

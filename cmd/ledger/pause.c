@@ -34,7 +34,8 @@ static const struct config_table pause_table = {
 
 static const struct config_option resume_options[] = {
     OPTION_OF(struct pause_options, "accept-damage", CONFIG_BOOL, accept_damage, "false", "", 0, 0,
-              "open the ledger without checking its books"),
+              "open the ledger without checking its books, even if old ids can then pay again",
+              .flag_only = true),
     LEDGER_OPTIONS(struct pause_options),
 };
 
@@ -48,6 +49,9 @@ static const struct config_table resume_table = {
 };
 
 static const struct config_option drop_options[] = {
+    OPTION_OF(struct pause_options, "accept-damage", CONFIG_BOOL, accept_damage, "false", "", 0, 0,
+              "leave the name open for new books, in which the old ids can pay again",
+              .flag_only = true),
     CONFIRM_OPTION(struct pause_options),
     LEDGER_OPTIONS(struct pause_options),
 };
@@ -56,7 +60,8 @@ static const struct config_table drop_table = {
     .command = "ledger drop",
     .synopsis = "Deletes a ledger with all its accounts, transfers and ids. It pauses the ledger "
                 "first, so that no call sees it half deleted, and prints the version before the "
-                "deletion. If it is stopped, run it again. " EXIT_CODES,
+                "deletion. If the ledger had transfers, its name stays closed. If the command is "
+                "stopped, run it again. " EXIT_CODES,
     .examples = "  flotilla ledger drop shop-copy --yes\n",
     TABLE_OPTIONS(drop_options),
     LEDGER_OPERANDS(struct pause_options, "", 1, 1),
@@ -140,7 +145,8 @@ static int drop_ledger(struct ledger_session *session, void *target) {
                  "their ids",
                  options->kv.operands.items[0].text))
         return CMD_FAILED;
-    return run_task(session, (struct ledger_copier_config){LEDGER_TASK_DROP});
+    return run_task(session, (struct ledger_copier_config){
+                                 LEDGER_TASK_DROP, .accepts_damage = options->accept_damage});
 }
 
 static int run_pause(const struct command_args *args) {

@@ -58,6 +58,7 @@ enum status export_check_run(struct export_check *check, struct kv_session *sess
         buf_printf(error, "cannot be read a second time: %s", strerror(errno));
         return STATUS_IO;
     }
+    check->as_of = reader->as_of;
     row_reader_reread_export(reader, fd, header_line);
     check->fd = fd;
     check->passed = true;

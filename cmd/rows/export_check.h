@@ -15,6 +15,7 @@ struct export_check {
     void *ctx;
     bool passed;
     int fd;           /* once it has passed: the file that has the rows */
+    uint64_t as_of;   /* likewise: the export's version; 0: it states none */
     uint64_t line_at; /* where that has the line which is being checked */
     FILE *copy;       /* owned; NULL: none was needed */
 };

@@ -88,6 +88,8 @@ static enum status read_frame(const cJSON *object, struct slice rest, struct buf
         buf_printf(error, "the %s of the export is damaged", end ? "end" : "header");
         return STATUS_INVALID;
     }
+    const char *as_of = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, "as_of"));
+    if (as_of) frame.as_of = strtoull(as_of, NULL, 10);
     frame.cuts_ledger = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(object, "cuts_ledger"));
     *ret_frame = frame;
     return STATUS_OK;

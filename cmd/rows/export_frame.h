@@ -23,7 +23,8 @@ struct export_tally {
 
 struct export_frame {
     bool is_end;               /* else it is the header */
-    struct export_tally tally; /* of an end, like the next */
+    struct export_tally tally; /* of an end, like the next two */
+    uint64_t as_of;            /* 0: it is not stated */
     bool cuts_ledger;
 };
 

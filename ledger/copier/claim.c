@@ -137,8 +137,7 @@ static bool add_traces(struct ledger_claim *claim, struct arena *scratch,
                        const struct ledger_traces *traces, struct txn_command *command) {
     if (!read_entry(claim)) return false;
     struct ledger_catalog_entry entry = claim->entry;
-    if (!ledger_catalog_set(scratch, &entry, LEDGER_CATALOG_TRACES,
-                            ledger_traces_encode(scratch, traces)))
+    if (!ledger_traces_store(scratch, traces, &entry))
         return fail_for_entry(claim, "is full of unknown fields");
     const bool is_missing = entry.version == 0 && claim->link->config.task >= LEDGER_TASK_IMPORT;
     if (!is_missing && slice_equal(entry.fields, claim->entry.fields)) return true;

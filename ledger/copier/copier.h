@@ -42,15 +42,17 @@ struct ledger_copier_config {
     uint64_t entropy[2];
 
     struct ledger_source source;
-    /* Since `moment`. Zeroed: there is none, or the source is of another ledger or cluster. */
+    /* Since `moment`. Zeroed: there is none, or the source is known to be of another ledger or
+     * cluster. */
     struct ledger_row_history history;
-    uint64_t moment;     /* of the source; 0: unknown */
-    bool is_unproven;    /* nothing shows that the source is this ledger's own past */
-    bool may_repair;     /* a ledger may have books here */
-    bool must_repair;    /* it must have some */
-    bool accepts_damage; /* books may open although they are unsound, or lose transfers */
-    bool may_be_empty;   /* a pause takes a name that has no rows */
-    bool marks_torn;     /* a pause is that of an unsafe recovery (tears.h) */
+    uint64_t moment;  /* of the source; 0: unknown */
+    bool is_unproven; /* nothing shows that the source is this ledger's own past */
+    bool may_repair;  /* a ledger may have books here */
+    bool must_repair; /* it must have some */
+    /* Books may open although they are unsound, or lose transfers. A drop leaves the name open. */
+    bool accepts_damage;
+    bool may_be_empty; /* a pause takes a name that has no rows */
+    bool marks_torn;   /* a pause is that of an unsafe recovery (tears.h) */
     uint32_t left_out_count;
     const struct slice *left_out; /* ids that a repair does not book again */
     uint32_t account_count;
@@ -83,8 +85,8 @@ enum ledger_stage {
 /* What a discard deletes, once it is judged. */
 struct ledger_draft_report {
     uint64_t accounts, transfers;
-    uint64_t pinned;   /* accounts that stay, since transfers connect them to a sealed one */
-    uint64_t given_up; /* accounts that stay, and that an unfinished import lets go of */
+    uint64_t pinned;     /* accounts that stay, since transfers connect them to a sealed one */
+    uint64_t given_up;   /* accounts that stay, and that an unfinished import lets go of */
     uint64_t unfinished; /* imports that end, since none of their accounts awaits them any more */
     struct slice ids[LEDGER_DRAFT_IDS_MAX]; /* of the first accounts */
 };

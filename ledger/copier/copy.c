@@ -2,7 +2,7 @@
 #include "ledger/copier/steps.h"
 
 /* A load's rows come from the ledger's own rules, so the check of the stored rows will do.
- * It begins a ledger anew, as a program may, so it consults no traces either. */
+ * It begins a ledger anew where a program may, so it consults no traces either. */
 static bool checks_source(const struct ledger_copier *copier) {
     return copier->link->config.task != LEDGER_TASK_LOAD;
 }
@@ -102,8 +102,9 @@ static struct ledger_marker copy_marker(const struct ledger_copier_config *confi
     struct ledger_marker marker = {LEDGER_MARKER_RESTORE, job->checksum, config->moment,
                                    ledger_job_was_paused(job)};
     if (job->claim.found.kind == LEDGER_MARKER_RESTORE) return job->claim.found;
-    if (config->task == LEDGER_TASK_IMPORT) marker.kind = LEDGER_MARKER_IMPORT;
-    if (config->task == LEDGER_TASK_LOAD) marker.kind = LEDGER_MARKER_LOAD;
+    if (config->task == LEDGER_TASK_RESTORE) return marker;
+    marker.kind = config->task == LEDGER_TASK_LOAD ? LEDGER_MARKER_LOAD : LEDGER_MARKER_IMPORT;
+    marker.moment = 0;
     return marker;
 }
 

@@ -48,7 +48,7 @@ static enum ledger_step claim_to_pause(struct ledger_copier *copier, struct ledg
         ledger_recall_tell_of_drop(&job->claim, &job->claim.traces);
     }
     struct ledger_marker marker = job->claim.found;
-    if (marker.kind != LEDGER_MARKER_PAUSED)
+    if (marker.kind != LEDGER_MARKER_PAUSED || ledger_marker_is_dropped(&marker))
         marker = ledger_job_first_marker(job, LEDGER_MARKER_PAUSING);
     if (!ledger_job_claim(job, marker, false)) return LEDGER_STEP_WAIT;
     /* A recovery may have lost the stamps of an earlier pause. */
@@ -82,6 +82,13 @@ static void add_drops(struct buf *out, const struct ledger_claim *claim) {
     buf_printf(out, ". Give --accept-damage only if the dropped books shall stay lost");
 }
 
+static enum ledger_step refuse_for_drops(struct ledger_copier *copier,
+                                         const struct ledger_job *job) {
+    buf_printf(&copier->refusal, "the ledger %.*s stays paused", LEDGER_SLICE(job->claim.ledger));
+    add_drops(&copier->refusal, &job->claim);
+    return ledger_step_give_up(copier, job);
+}
+
 static enum ledger_step look_to_resume(struct ledger_copier *copier, struct ledger_job *job) {
     if (!ledger_job_look(job)) return LEDGER_STEP_WAIT;
     const enum ledger_marker_kind found = job->claim.found.kind;
@@ -89,6 +96,8 @@ static enum ledger_step look_to_resume(struct ledger_copier *copier, struct ledg
     if (job->is_committed && found != LEDGER_MARKER_UNKNOWN)
         return ledger_step_refuse_marker(copier, job);
     if (copier->link->config.accepts_damage) return LEDGER_STEP_OPEN;
+    if (ledger_marker_is_dropped(&job->claim.found) && job->claim.traces.drop_count > 0)
+        return refuse_for_drops(copier, job);
     if (!job->claim.found.is_torn) return LEDGER_STEP_NEXT;
     /* Books that have lost whole transfers can pass the check. */
     ledger_marker_explain(&copier->refusal, job->claim.ledger, &job->claim.found);
@@ -106,11 +115,7 @@ static enum ledger_step check_to_resume(struct ledger_copier *copier, struct led
     buf_done(&advice);
     if (next != LEDGER_STEP_NEXT) return next;
     if (!claim->traces.awaits_undo) return next;
-    if (claim->traces.drop_count > 0) {
-        buf_printf(&copier->refusal, "the ledger %.*s stays paused", LEDGER_SLICE(claim->ledger));
-        add_drops(&copier->refusal, claim);
-        return ledger_step_give_up(copier, job);
-    }
+    if (claim->traces.drop_count > 0) return refuse_for_drops(copier, job);
     return ledger_step_refuse(copier, job,
                               "the ledger %.*s was paused as deleted, and nothing has come back "
                               "since, so old ids could pay again. Go back to the last moment "
@@ -240,14 +245,35 @@ static enum ledger_step erase(struct ledger_copier *copier, struct ledger_job *j
     return ledger_claim_erase(&job->claim, &copier->cursor) ? LEDGER_STEP_NEXT : LEDGER_STEP_WAIT;
 }
 
-/* The pause ends, and with it the wait for an undo. */
+/* A program that starts would begin the ledger anew, and pay the dropped ids again. */
+static const struct ledger_traces *traces_after_drop(struct ledger_copier *copier,
+                                                     struct ledger_job *job) {
+    const struct ledger_copier_config *config = &copier->link->config;
+    if (job->committed_traces) job->claim.traces = *job->committed_traces;
+    struct ledger_traces *traces = ledger_job_copy_traces(copier, job);
+    const bool was_deleted = traces->awaits_undo && traces->drop_count == 0;
+    traces->awaits_undo = traces->drop_count > 0 && !config->accepts_damage;
+    if (config->cluster_version >= LEDGER_VACATED_CLUSTER_VERSION && job->claim.has_entry &&
+        !was_deleted)
+        traces->vacated = job->claim.version;
+    return traces;
+}
+
 static enum ledger_step end_drop(struct ledger_copier *copier, struct ledger_job *job) {
+    struct ledger_marker marker = {LEDGER_MARKER_NONE};
     if (job->claim.written.stays_paused) return ledger_step_open(copier, job);
-    if (ledger_step_begins(copier)) {
-        if (job->committed_traces) job->claim.traces = *job->committed_traces;
-        job->opened_traces = with_undo(copier, job, false);
-    }
-    return ledger_step_release(copier, job, LEDGER_MARKER_NONE);
+    if (ledger_step_begins(copier)) job->opened_traces = traces_after_drop(copier, job);
+    const bool closes = job->opened_traces->awaits_undo;
+    if (closes) marker = (struct ledger_marker){LEDGER_MARKER_PAUSED, .moment = job->claim.stamp};
+    if (!ledger_claim_change(&job->claim, marker, job->opened_traces)) return LEDGER_STEP_WAIT;
+    if (!closes) return LEDGER_STEP_OVER;
+    if (ledger_marker_is_dropped(&job->claim.found) && copier->link->report.rows_deleted == 0)
+        copier->link->report.unchanged++;
+    ledger_link_note(copier->link,
+                     "the name %.*s stays closed, so that no old id pays again; to use it for new "
+                     "books, run `flotilla ledger resume %.*s --accept-damage`",
+                     LEDGER_SLICE(job->claim.ledger), LEDGER_SLICE(job->claim.ledger));
+    return LEDGER_STEP_OVER;
 }
 
 const struct ledger_plan_row ledger_plan_drop[] = {

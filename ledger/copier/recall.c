@@ -354,6 +354,7 @@ void ledger_recall_conclude(const struct ledger_recall *recall, struct arena *ar
     const bool is_undo = traces.awaits_undo || traces.drop_count < claim->traces.drop_count;
     if (is_undo && !recall->restores_nothing) traces.undone = recall->newest_moment;
     traces.awaits_undo = traces.drop_count > 0 && !recall->mends_successor;
+    traces.vacated = 0;
     *ret_opened = traces;
 }
 
@@ -362,7 +363,7 @@ void ledger_recall_tell_of_drop(const struct ledger_claim *claim,
     struct buf advice = {0};
     if (traces->drop_count == 0) return;
     ledger_drop_explain(&advice, claim, traces);
-    ledger_link_note(claim->link, "the ledger %.*s was dropped, so its old ids can pay again. %s",
+    ledger_link_note(claim->link, "the ledger %.*s was dropped, and has forgotten its old ids. %s",
                      LEDGER_SLICE(claim->ledger), buf_text(&advice));
     buf_done(&advice);
 }

@@ -47,6 +47,8 @@ enum ledger_step ledger_step_look_for_source(struct ledger_copier *copier, struc
         copier->link->report.begun_moment = found->moment;
     if (ledger_marker_is_of_new_copy(found))
         return goes_back ? ledger_step_refuse_marker(copier, job) : LEDGER_STEP_INSPECT;
+    if (config->task == LEDGER_TASK_LOAD && ledger_marker_is_dropped(found))
+        return ledger_step_refuse_marker(copier, job);
     if (job->earlier == LEDGER_EARLIER_WRITTEN) return LEDGER_STEP_OVER;
     if (ledger_marker_leaves_whole(found->kind))
         return goes_back ? LEDGER_STEP_SURVEY : LEDGER_STEP_INSPECT;
@@ -55,19 +57,48 @@ enum ledger_step ledger_step_look_for_source(struct ledger_copier *copier, struc
     return LEDGER_STEP_SURVEY;
 }
 
+/* Whether a raw deletion may have taken later transfers that the search could not see. A drop is
+ * judged by its trace, and the operator has consented to what a recovery loses. A run that was
+ * stopped has been judged before its first change. */
+static bool may_hide_loss(const struct ledger_copier *copier, const struct ledger_job *job) {
+    const struct ledger_vanished *vanished = &copier->vanished;
+    const struct ledger_claim *claim = &job->claim;
+    if (job->is_committed || claim->found.is_torn) return false;
+    if (job->plan == ledger_plan_repair)
+        return vanished->has_gap && copier->survey.lacking_transfers > 0 &&
+               !copier->recall.is_source_dropped;
+    if (copier->link->config.task == LEDGER_TASK_LOAD) return false;
+    if (!claim->has_entry || claim->traces.drop_count > 0) return false;
+    /* The name has had accounts. Books from before its drop are not the past of later ones. */
+    if (claim->traces.vacated > 0)
+        return !vanished->is_searched && copier->recall.newest_moment > claim->traces.vacated;
+    return !vanished->is_searched || !vanished->has_deletions;
+}
+
+static void explain_loss(const struct ledger_copier *copier, struct buf *out) {
+    if (copier->vanished.count > 0) {
+        ledger_vanished_explain(&copier->vanished, out);
+        return;
+    }
+    buf_printf(out,
+               "Rows of it were deleted, and its history since the source's moment is not known. "
+               "If it had later transfers, their ids could pay again. Choose the last moment "
+               "before the deletion, with 'ledger go-back' or a continuous backup. ");
+}
+
 static void object_to_moment(struct ledger_copier *copier, const struct ledger_job *job) {
     struct buf text = {0};
     buf_printf(&text, "ledger %.*s: ", LEDGER_SLICE(job->claim.ledger));
     if (copier->link->config.accepts_damage) {
         buf_printf(&text, "--accept-damage consents to this. ");
-        ledger_vanished_explain(&copier->vanished, &text);
+        explain_loss(copier, &text);
         ledger_link_note(copier->link, "%.*s", (int)text.len - 1, buf_text(&text));
     } else {
-        ledger_vanished_explain(&copier->vanished, &text);
+        explain_loss(copier, &text);
         if (copier->refusal.len > 0)
             buf_printf(&text, "Also, %s", buf_text(&copier->refusal));
         else
-            buf_printf(&text, "Only if they shall stay lost, give --accept-damage");
+            buf_printf(&text, "Only if such transfers shall stay lost, give --accept-damage");
         buf_assign(&copier->refusal, slice_from_buf(&text));
         copier->link->report.earlier_moment = 0;
     }
@@ -78,7 +109,7 @@ enum ledger_step ledger_step_replay(struct ledger_copier *copier, struct ledger_
     if (ledger_step_begins(copier))
         ledger_vanished_begin(&copier->vanished, &job->claim, &copier->survey);
     if (!ledger_vanished_poll(&copier->vanished)) return LEDGER_STEP_WAIT;
-    if (copier->vanished.count > 0) object_to_moment(copier, job);
+    if (copier->vanished.count > 0 || may_hide_loss(copier, job)) object_to_moment(copier, job);
     /* The history does not tell what a recovery has lost, or which drop a consent gives up. */
     job->loses_nothing = copier->vanished.is_searched && !job->claim.found.is_torn &&
                          !copier->link->config.accepts_damage;

@@ -101,6 +101,7 @@ enum ledger_step ledger_step_look_again(struct ledger_copier *copier, struct led
 
 bool ledger_job_was_paused(const struct ledger_job *job) {
     const struct ledger_marker *found = &job->claim.found;
+    if (ledger_marker_is_dropped(found)) return false;
     return found->stays_paused || found->kind == LEDGER_MARKER_PAUSING ||
            found->kind == LEDGER_MARKER_PAUSED;
 }
@@ -108,7 +109,7 @@ bool ledger_job_was_paused(const struct ledger_job *job) {
 struct ledger_marker ledger_job_first_marker(const struct ledger_job *job,
                                              enum ledger_marker_kind kind) {
     if (job->claim.found.kind == LEDGER_MARKER_PAUSED)
-        return (struct ledger_marker){kind, .stays_paused = true};
+        return (struct ledger_marker){kind, .stays_paused = ledger_job_was_paused(job)};
     if (job->is_committed || ledger_job_was_paused(job)) return job->claim.found;
     return (struct ledger_marker){kind};
 }
@@ -203,7 +204,9 @@ static void tell_of_pause(struct ledger_copier *copier, const struct ledger_clai
 
 /* An operator's pause outlasts a discard, a copy or a repair. Books that lack old ids get one. */
 enum ledger_step ledger_step_open(struct ledger_copier *copier, struct ledger_job *job) {
-    const bool has_drops = job->opened_traces && job->opened_traces->awaits_undo;
+    const struct ledger_traces *traces =
+        job->opened_traces ? job->opened_traces : &job->claim.traces;
+    const bool has_drops = traces->awaits_undo && traces->drop_count > 0;
     if (!ledger_job_was_paused(job) && !has_drops && !job->claim.regains_tear)
         return ledger_step_release(copier, job, LEDGER_MARKER_NONE);
     const enum ledger_step next = ledger_step_release(copier, job, LEDGER_MARKER_PAUSED);

@@ -309,7 +309,9 @@ static bool run_phase(struct ledger_vanished *vanished) {
 void ledger_vanished_begin(struct ledger_vanished *vanished, const struct ledger_claim *claim,
                            const struct ledger_survey *survey) {
     const struct ledger_copier_config *config = &claim->link->config;
-    const bool has_history = config->history.replay && config->moment < claim->found_at;
+    /* An export may be of any cluster, and most names that it brings are new here. */
+    const bool is_new = config->task == LEDGER_TASK_IMPORT && !claim->has_entry;
+    const bool has_history = config->history.replay && config->moment < claim->found_at && !is_new;
     ledger_vanished_done(vanished);
     *vanished =
         (struct ledger_vanished){.is_searched = has_history,
@@ -325,12 +327,8 @@ void ledger_vanished_begin(struct ledger_vanished *vanished, const struct ledger
 bool ledger_vanished_poll(struct ledger_vanished *vanished) {
     while (vanished->phase != LEDGER_VANISHED_OVER)
         if (!run_phase(vanished)) return false;
-    vanished->is_searched &= !vanished->replay.has_gap;
-    if (vanished->replay.has_gap && vanished->count == 0)
-        ledger_link_note(vanished->claim->link,
-                         "ledger %.*s: some of its history since that moment is not known. If a "
-                         "raw deletion took transfers of that time, their ids can pay again",
-                         LEDGER_SLICE(vanished->claim->ledger));
+    vanished->has_gap = vanished->replay.has_gap;
+    vanished->is_searched &= !vanished->has_gap;
     return true;
 }
 
@@ -349,6 +347,8 @@ void ledger_vanished_explain(const struct ledger_vanished *vanished, struct buf 
                vanished->count == 1 ? "transfer, decline, void or change of an account was"
                                     : "transfers, declines, voids or changes of accounts were",
                is_reached ? reached : last);
+    if (vanished->claim->link->config.task == LEDGER_TASK_IMPORT)
+        buf_printf(out, "Give that version to 'ledger go-back', in place of this import. ");
     if (!is_reached)
         buf_printf(out, "The backup does not have that version yet, so wait for it, or give the "
                         "version to 'ledger go-back'. ");

@@ -41,7 +41,9 @@ struct ledger_marking {
 /* Zeroed, or used before. It must not move. */
 struct ledger_vanished {
     uint64_t count;
-    bool is_searched; /* there is a history, and it has shown no gap */
+    bool is_searched;   /* there is a history, and it has shown no gap */
+    bool has_gap;       /* it has shown one */
+    bool has_deletions; /* of facts or accounts, by anybody */
     /* ---- private ---- */
     const struct ledger_claim *claim;
     const struct ledger_survey *survey;
@@ -57,7 +59,6 @@ struct ledger_vanished {
     struct idmap facts;
     struct ledger_marking *markings;
     size_t marking_count, marking_cap;
-    bool has_deletions;
     struct ledger_listed_fact newest; /* of those that have vanished */
     uint64_t next_deletion;           /* the first raw one after that; UINT64_MAX: none was seen */
     uint64_t first_deletion;          /* the first raw one of all; likewise */

@@ -35,6 +35,7 @@
 enum ledger_catalog_tag {
     LEDGER_CATALOG_TAG_MIN = 1,
     LEDGER_CATALOG_TRACES = 1,   /* traces.h */
+    LEDGER_CATALOG_VACATED = 2,  /* traces.h */
     LEDGER_CATALOG_IMPORTS = 16, /* imports.h */
     LEDGER_CATALOG_TAG_MAX = 255,
 };

@@ -112,6 +112,13 @@ void ledger_marker_explain(struct buf *out, struct slice ledger,
         explain_tear(out, ledger, marker->kind);
         return;
     }
+    if (ledger_marker_is_dropped(marker)) {
+        buf_printf(out,
+                   "was dropped, and its name is closed so that no old id pays again; `flotilla "
+                   "ledger resume %.*s` says how to undo the drop, or to use the name again",
+                   len, name);
+        return;
+    }
     switch (marker->kind) {
     case LEDGER_MARKER_PAUSING:
         buf_printf(out, "is partly paused; repeating its pause or drop finishes that, and");

@@ -3,6 +3,7 @@
  *
  *   pausing                   a pause or a drop that has not reached every account yet
  *   paused                    an operator's pause
+ *   paused 0 MOMENT           the name is *dropped*: a drop has closed it, at about that version
  *   preparing                 a repair or a discard that has changed nothing yet
  *   import SOURCE             a copy into a ledger that had no books
  *   restore SOURCE MOMENT     likewise. Release 0.5.0 wrote only the first word.
@@ -68,6 +69,11 @@ bool ledger_marker_is_abandoned(const struct ledger_marker *marker, uint64_t ver
 /* Appends a sentence: what has become of the ledger, and how to open it. */
 void ledger_marker_explain(struct buf *out, struct slice ledger,
                            const struct ledger_marker *marker);
+
+/* Unlike an operator's pause, this one ends when the drop is undone. */
+static inline bool ledger_marker_is_dropped(const struct ledger_marker *marker) {
+    return marker->kind == LEDGER_MARKER_PAUSED && marker->moment > 0;
+}
 
 /* Whether the other rows are whole books, which may be read and copied. */
 static inline bool ledger_marker_leaves_whole(enum ledger_marker_kind kind) {

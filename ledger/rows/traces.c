@@ -101,9 +101,24 @@ bool ledger_traces_decode(struct arena *arena, struct slice field,
 struct ledger_traces ledger_traces_of(struct arena *arena,
                                       const struct ledger_catalog_entry *entry) {
     struct ledger_traces traces;
-    if (ledger_traces_decode(arena, ledger_catalog_field(entry, LEDGER_CATALOG_TRACES), &traces))
-        return traces;
-    return (struct ledger_traces){.horizon = entry->version};
+    if (!ledger_traces_decode(arena, ledger_catalog_field(entry, LEDGER_CATALOG_TRACES), &traces))
+        return (struct ledger_traces){.horizon = entry->version};
+    struct decoder in = decoder_make(ledger_catalog_field(entry, LEDGER_CATALOG_VACATED));
+    const uint64_t vacated = decode_u64(&in);
+    if (decoder_finished(&in)) traces.vacated = vacated;
+    return traces;
+}
+
+bool ledger_traces_store(struct arena *arena, const struct ledger_traces *traces,
+                         struct ledger_catalog_entry *entry) {
+    struct buf vacated = {0};
+    if (traces->vacated > 0) encode_u64(&vacated, traces->vacated);
+    const bool fits =
+        ledger_catalog_set(arena, entry, LEDGER_CATALOG_VACATED, slice_from_buf(&vacated)) &&
+        ledger_catalog_set(arena, entry, LEDGER_CATALOG_TRACES,
+                           ledger_traces_encode(arena, traces));
+    buf_done(&vacated);
+    return fits;
 }
 
 void ledger_traces_add_drop(struct ledger_traces *traces, struct ledger_drop drop) {

@@ -5,12 +5,15 @@
  *   drop   moment u64 ‖ facts u64, whose top bit says "torn" ‖ fact, the newest
  *   fact   key u64 ‖ version u64
  *
+ * From cluster version 11, a field of its own has `vacated` as a u64.
+ *
  * Threads: any. */
 #ifndef FLOTILLA_LEDGER_ROWS_TRACES_H
 #define FLOTILLA_LEDGER_ROWS_TRACES_H
 
 #include "ledger/rows/catalog.h"
 
+#define LEDGER_VACATED_CLUSTER_VERSION 11U
 #define LEDGER_DROPS_MAX 8U
 #define LEDGER_LEFT_OUT_MAX 500U
 
@@ -37,6 +40,7 @@ struct ledger_traces {
     struct ledger_drop drops[LEDGER_DROPS_MAX]; /* that are not undone, the oldest first */
     uint32_t left_out_count;
     const struct ledger_fact_name *left_out;
+    uint64_t vacated; /* a drop left the name without rows then, and no copy has come since */
 };
 
 int ledger_fact_name_compare(const void *left, const void *right); /* for qsort and bsearch */
@@ -48,6 +52,9 @@ bool ledger_traces_decode(struct arena *arena, struct slice field,
 /* A field that cannot be read becomes a horizon, so that all older books need consent. */
 struct ledger_traces ledger_traces_of(struct arena *arena,
                                       const struct ledger_catalog_entry *entry);
+/* False: the entry would be too large. */
+bool ledger_traces_store(struct arena *arena, const struct ledger_traces *traces,
+                         struct ledger_catalog_entry *entry) MUST_CHECK;
 /* The oldest makes room. Older books are still refused, since they are not the newest drop's. */
 void ledger_traces_add_drop(struct ledger_traces *traces, struct ledger_drop drop);
 

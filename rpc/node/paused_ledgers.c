@@ -56,6 +56,7 @@ static bool on_row(void *ctx, struct slice key, uint64_t version, struct slice v
     finder->page->has_ledger = true;
     if (key.len > ledger_prefix(arena, name).len || !leads(finder, key)) return false;
     const struct ledger_marker marker = ledger_marker_decode(value);
+    if (ledger_marker_is_dropped(&marker)) return false;
     Flotilla__V1__PausedLedger *paused = arena_alloc(arena, sizeof(*paused));
     flotilla__v1__paused_ledger__init(paused);
     if (rpc_viewer_sees(finder->search->viewer, key)) paused->name = arena_copy_text(arena, name);

@@ -113,6 +113,7 @@ static bool run(struct plan plan) {
                                           ledger_snapshot_source(&source),
                                           .batch_rows = BATCH_ROWS};
     config.port.submit = count_and_submit;
+    config.accepts_damage = plan.task == LEDGER_TASK_DROP;
     struct ledger_copier *copier = ledger_copier_new(&config);
     bool is_done = false;
     writes = marker_writes = 0;

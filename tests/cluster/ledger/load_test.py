@@ -140,7 +140,7 @@ class Load(unittest.TestCase):
         flags = self.history("a")
 
         def is_killed_halfway() -> bool:
-            self.ledger("drop", "--yes")
+            self.ledger("drop", "--yes", "--accept-damage")
             child = self.start("ledger", "import", self.name, *flags)
             while child.poll() is None and not self.rows("--limit", "1"):
                 pass

@@ -76,7 +76,7 @@ class Repairs(unittest.TestCase):
         self.ledger("drop", "move-a", code=1)
         self.ledger("drop", "move-a", "--yes")
         self.assertIn("move-b is here already", command(self.servers, "import", file, code=1))
-        self.assertEqual(list(self.db.scan(prefix_of("move-a"))), [])
+        self.assertEqual(len(list(self.db.scan(prefix_of("move-a")))), 1)  # its marker
         self.ledger("drop", "move-b", "--yes")
         command(self.servers, "import", file)
         self.stop_halfway("move-b", b"d:ada")
@@ -168,6 +168,18 @@ class Repairs(unittest.TestCase):
         self.ledger("resume", "slip")
         self.assertEqual(movements(shop, "ada"), before)
 
+    def test_a_dropped_name_stays_closed_and_disturbs_no_copy(self) -> None:
+        shop, file = self.filled("shut"), self.servers.path("shut.jsonl")
+        self.assertIn("stays closed", self.ledger("drop", "shut", "--yes"))
+        with self.assertRaises(flotilla.Error):
+            shop.open("ada", "EUR", timeout=0.3)
+        self.expect_paused({})
+        command(self.servers, "export", "--prefix", "@ledger:shut/", "--to", file)
+        command(self.servers, "import", file)
+        self.assertIn("go-back", self.ledger("resume", "shut", code=1))
+        self.ledger("resume", "shut", "--accept-damage")
+        shop.open("ada", "EUR")
+
     def test_the_advice_undoes_two_drops_without_consent(self) -> None:
         backup, pay = self.servers.path("twice-backup"), {"world": -1, "ada": 1}
         shop, versions = self.db.ledger("twice"), []
@@ -177,7 +189,7 @@ class Repairs(unittest.TestCase):
             shop.open("ada", "EUR")
             shop.transfer(name, pay)
             if name != "third":
-                said = self.ledger("drop", "twice", "--yes")
+                said = self.ledger("drop", "twice", "--yes", "--accept-damage")
                 versions.append(said.split("before the deletion is ")[1].split()[0])
         self.job("backup", "run", "--to", backup, "--keep-history")
         restore = "restore", "--from", backup, "--prefix", "@ledger:twice/", "--missing-only"
@@ -192,7 +204,7 @@ class Repairs(unittest.TestCase):
     def test_going_back_joins_a_dropped_ledger_with_its_new_beginning(self) -> None:
         shop, fund = self.filled("anew"), {"world": -10**5, "ada": 10**5}
         before = movements(shop, "ada")
-        said = self.ledger("drop", "anew", "--yes")
+        said = self.ledger("drop", "anew", "--yes", "--accept-damage")
         version = said.split("the version before the deletion is ")[1].split()[0]
         shop.open("world", "EUR", floor=None)
         shop.open("ada", "EUR")

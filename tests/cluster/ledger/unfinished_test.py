@@ -158,7 +158,7 @@ class Unfinished(unittest.TestCase):
             with self.subTest(command):
                 self.name = f"late-{command}"
                 self.stop_import(self.file(2024, amount="100.00"))
-                self.ledger(command, "--yes")
+                self.ledger(command, "--yes", *(["--accept-damage"] if command == "drop" else []))
                 self.ledger("import", self.file(2023), *GIRO)
                 self.assertEqual(self.send(self.relay.kept[-1]), grpc.StatusCode.INVALID_ARGUMENT)
                 self.ledger("seal", "giro", "world")

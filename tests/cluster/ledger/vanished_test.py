@@ -80,6 +80,17 @@ class Vanished(Books):
         self.go_back(self.early)  # nothing is lost any more
         self.expect_paid_once()
 
+    def test_an_import(self) -> None:
+        self.begin("filed")
+        file = self.servers.path("filed.jsonl")
+        command(self.servers, "export", "--prefix", "@ledger:filed/", "--to", file)
+        self.delete()
+        command(self.servers, "import", file)
+        self.shop.transfer("later", PAYMENT)
+        self.delete()
+        self.go_back(self.advised(command(self.servers, "import", file, code=1)))
+        self.assertTrue(self.shop.transfer("later", PAYMENT).replayed)
+
     def test_a_restore_beside_another_ledger(self) -> None:
         fill(self.db.ledger("pair-a"))
         self.begin("pair-b")

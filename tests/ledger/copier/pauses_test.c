@@ -39,7 +39,7 @@ Test(ledger_copier_pauses, a_freeze_passes_a_pause_and_lets_nothing_else_pass) {
 Test(ledger_copier_pauses, a_freeze_waits_in_a_dropped_ledger_that_has_begun_anew) {
     book_the_past();
     take_snapshot();
-    succeed(TASK(DROP));
+    succeed(TASK(DROP, .accepts_damage = true));
     make("open ada EUR");
     succeed(TASK(PAUSE));
     expect(make("freeze ada"), "unknown;");
@@ -146,7 +146,7 @@ Test(ledger_copier_pauses, a_deleted_ledger_can_be_paused_until_it_is_restored) 
     succeed(TASK(PAUSE, .may_be_empty = true));
     expect(make("open ada EUR"), "unknown;");
     expect_refusal(TASK(RESUME), "no accounts");
-    succeed(TASK(RESTORE));
+    succeed(TASK(RESTORE, .history.replay = replay_deletion));
     succeed(TASK(RESUME));
     expect(view(), before);
 }

@@ -36,7 +36,7 @@ Test(ledger_copier_repairs, a_copy_and_a_drop_may_be_killed_at_every_write) {
         was_killed = strcmp(run_until(TASK(DROP, .batch_rows = 9), limit), KILLED) == 0;
         if (has_marker()) expect(make("transfer sale ada:-50 bob:50"), "unknown;");
         succeed(TASK(DROP));
-        cr_assert_eq(rig_scan(PREFIX).count, 0);
+        cr_assert(has_marker() && rig_scan(PREFIX).count == 1);
         run_until(TASK(IMPORT, .batch_rows = 9), limit);
         if (has_marker()) {
             expect(make("transfer sale ada:-50 bob:50"), "unknown;");

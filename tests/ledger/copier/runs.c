@@ -131,6 +131,13 @@ const char *run_until(struct ledger_copier_config config, uint64_t writes_max) {
     return result;
 }
 
+enum ledger_read replay_deletion(void *ctx, struct ledger_replay *asked, struct buf *error) {
+    const struct ledger_event event = {key_of("a:ada/"), .version = asked->until,
+                                       .is_deletion = true};
+    asked->take(asked, &event);
+    return LEDGER_READ_END;
+}
+
 void succeed(struct ledger_copier_config config) {
     const char *result = run_until(config, UINT64_MAX);
     cr_assert_str_eq(result, DONE, "%s", result);

@@ -37,6 +37,8 @@ void erase(struct slice prefix);
 void forge(const char *rest, const char *value);
 /* DONE, its error, or KILLED while its last allowed write was under way. */
 const char *run_until(struct ledger_copier_config config, uint64_t writes_max);
+/* A history which shows that nothing was booked between the snapshot and a raw deletion. */
+enum ledger_read replay_deletion(void *ctx, struct ledger_replay *asked, struct buf *error);
 void succeed(struct ledger_copier_config config);
 void expect_refusal(struct ledger_copier_config config, const char *words);
 void expect(const char *found, const char *wanted);

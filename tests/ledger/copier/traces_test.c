@@ -9,6 +9,7 @@
 TestSuite(ledger_copier_traces, .init = set_up, .fini = tear_down);
 
 #define REOPEN "open bank EUR floor=none;open ada EUR;open bob EUR"
+#define DROP_AND_FREE TASK(DROP, .accepts_damage = true)
 #define DROPPED "It was dropped"
 #define RETURNS "they would come back: "
 
@@ -66,6 +67,32 @@ Test(ledger_copier_traces, dropped_books_return_whole_or_with_consent) {
     ledger_snapshot_clear(&whole);
 }
 
+Test(ledger_copier_traces, a_dropped_name_stays_closed_until_an_undo_or_consent) {
+    book_the_past();
+    for (unsigned run = 0; run < 2; run++) {
+        succeed(TASK(DROP));
+        cr_assert_eq(last.unchanged, run);
+        expect(make("open bank EUR floor=none"), "unknown;");
+        expect_refusal(TASK(LOAD), "was dropped");
+        expect_refusal(TASK(RESUME), "To undo the drop");
+    }
+    succeed(TASK(IMPORT));
+    expect(make("transfer sale ada:-50 bob:50;balance bob"), "done;45;");
+    succeed(TASK(DROP));
+    succeed(TASK(RESUME, .accepts_damage = true));
+    expect(make(REOPEN), "done;done;done;");
+}
+
+Test(ledger_copier_traces, a_name_without_transfers_is_free_after_its_drop) {
+    make(REOPEN);
+    take_snapshot();
+    succeed(TASK(DROP));
+    cr_assert_not(has_marker());
+    succeed(TASK(IMPORT));
+    erase(PREFIX);
+    expect_refusal(TASK(IMPORT), "is not known");
+}
+
 /* Its version is in the past, so only the count tells of it. */
 Test(ledger_copier_traces, a_dropped_import_is_missed_too) {
     book_a_draft();
@@ -79,7 +106,7 @@ Test(ledger_copier_traces, a_ledger_that_has_begun_anew_is_no_undo) {
     struct ledger_snapshot whole = {0};
     book_the_past();
     swap_past(&whole);
-    succeed(TASK(DROP));
+    succeed(DROP_AND_FREE);
     expect(make(REOPEN), "done;done;done;");
     succeed(TASK(PAUSE));
     succeed(TASK(RESUME));
@@ -106,7 +133,7 @@ Test(ledger_copier_traces, a_ledger_that_has_begun_anew_is_mended_from_its_own_p
     book_the_past();
     swap_past(&dropped);
     make("transfer last ada:-1 bob:1");
-    succeed(TASK(DROP));
+    succeed(DROP_AND_FREE);
     make(REOPEN ";transfer new bank:-1 ada:1");
     take_snapshot();
     expect_refusal(TASK(RESTORE), DROPPED);
@@ -125,7 +152,7 @@ Test(ledger_copier_traces, a_ledger_that_has_begun_anew_is_mended_from_its_own_p
 
 Test(ledger_copier_traces, an_empty_ledger_has_not_begun_anew) {
     book_the_past();
-    succeed(TASK(DROP));
+    succeed(DROP_AND_FREE);
     make(REOPEN);
     take_snapshot();
     succeed(TASK(DROP));
@@ -136,7 +163,7 @@ Test(ledger_copier_traces, an_empty_ledger_has_not_begun_anew) {
 static const char *drop_twice(struct ledger_snapshot *first) {
     book_the_past();
     swap_past(first);
-    succeed(TASK(DROP));
+    succeed(DROP_AND_FREE);
     make(REOPEN ";transfer new bank:-1 ada:1");
     take_snapshot();
     succeed(TASK(DROP));
@@ -176,7 +203,7 @@ Test(ledger_copier_traces, a_resume_forgets_a_drop_only_with_consent) {
 
 Test(ledger_copier_traces, a_ledger_that_has_begun_anew_opens_after_its_own_repair) {
     book_the_past();
-    succeed(TASK(DROP));
+    succeed(DROP_AND_FREE);
     make(REOPEN ";transfer new bank:-1 ada:1");
     take_snapshot();
     forge("a:ada/available", "7");
@@ -186,7 +213,7 @@ Test(ledger_copier_traces, a_ledger_that_has_begun_anew_opens_after_its_own_repa
 
 Test(ledger_copier_traces, consent_to_one_drop_does_not_forget_another) {
     book_the_past();
-    succeed(TASK(DROP));
+    succeed(DROP_AND_FREE);
     const char *advice = calls_format("--at %" PRIu64, traces().drops->moment);
     make(REOPEN ";transfer new bank:-1 ada:1");
     take_snapshot();
@@ -199,7 +226,7 @@ Test(ledger_copier_traces, consent_to_one_drop_does_not_forget_another) {
 
 Test(ledger_copier_traces, consent_to_a_failed_undo_keeps_the_drop) {
     book_the_past();
-    succeed(TASK(DROP));
+    succeed(DROP_AND_FREE);
     make(REOPEN ";transfer new bank:-1 ada:1");
     take_snapshot();
     expect_refusal(TASK(RESTORE), "keeps the drop in force");
@@ -263,7 +290,8 @@ Test(ledger_copier_traces, all_steps_of_an_undo_may_be_repeated) {
             erase(PREFIX);
         for (unsigned run = 0; run < 3; run++) {
             succeed(TASK(PAUSE, .may_be_empty = true));
-            succeed(run == round ? TASK(GO_BACK) : TASK(RESTORE));
+            succeed(run == round ? TASK(GO_BACK)
+                                 : TASK(RESTORE, .history.replay = replay_deletion));
             succeed(TASK(RESUME));
             expect(make(calls_format("transfer t%u%u ada:-1 bob:1", round, run)), "done;");
         }
@@ -285,7 +313,8 @@ Test(ledger_copier_traces, a_drop_can_be_undone_wherever_it_is_killed) {
         was_killed = strcmp(run_until(TASK(DROP, .batch_rows = 9), limit), KILLED) == 0;
         const struct ledger_traces found = traces();
         cr_assert(found.drop_count == 1 || rig_check() == 0);
-        if (found.drop_count == 1 && has_marker()) expect_refusal(TASK(GO_BACK), "To undo");
+        if (found.drop_count == 1 && rig_scan(PREFIX).count > 1)
+            expect_refusal(TASK(GO_BACK), "To undo");
         succeed(TASK(GO_BACK, .moment = found.drops->moment));
         succeed(TASK(RESUME));
         expect(view(), before);
@@ -300,7 +329,7 @@ Test(ledger_copier_traces, giving_up_a_copy_keeps_the_pause_and_the_trace) {
     expect_refusal(TASK(RESUME), "ledger drop");
     succeed(TASK(DROP));
     cr_assert(has_marker() && traces().drop_count == 1 && traces().awaits_undo);
-    succeed(TASK(DROP));
+    succeed(DROP_AND_FREE);
     cr_assert(!has_marker() && traces().drop_count == 1 && !traces().awaits_undo);
 }
 

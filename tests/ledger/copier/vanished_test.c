@@ -203,11 +203,37 @@ Test(ledger_copier_vanished, a_gap_may_hide_the_deletion_or_the_transfer) {
     const uint64_t moment = begin();
     history.has_gap = true;
     succeed_observed(FROM(GO_BACK, moment));
-    cr_assert(strstr(notes, "is not known"), "%s", notes);
+    cr_assert_str_empty(notes);
     call("transfer late ada:-1 bob:1");
     const uint64_t version = rig_scan(record_of("late")).rows->version;
     erase(PREFIX);
     expect_refusal(FROM(RESTORE, moment), calls_format("Choose version %" PRIu64, version));
+}
+
+Test(ledger_copier_vanished, an_import_is_held_against_the_history_too) {
+    const uint64_t moment = begin();
+    delete_raw(PREFIX);
+    succeed_observed(FROM(IMPORT, moment));
+    call("transfer late ada:-1 bob:1");
+    const uint64_t before = delete_raw(PREFIX);
+    expect_refusal(FROM(IMPORT, moment), EARLY "1 later");
+    expect_refusal(FROM(IMPORT, before + 1), "is not known"); /* of another cluster */
+}
+
+Test(ledger_copier_vanished, a_deletion_in_an_unknown_history_needs_consent) {
+    const uint64_t moment = begin();
+    history.has_gap = true;
+    forge("a:ada/available", "7");
+    succeed(FROM(RESTORE, moment));
+    erase(PREFIX);
+    expect_refusal(TASK(RESTORE), "is not known");
+    expect_refusal(FROM(RESTORE, moment), "is not known");
+    make("open ada EUR");
+    expect_refusal(FROM(RESTORE, moment), "is not known");
+    succeed(FROM(RESTORE, moment, .accepts_damage = true));
+    take_snapshot();
+    succeed(TASK(DROP));
+    succeed(FROM(RESTORE, moment));
 }
 
 Test(ledger_copier_vanished, a_long_history_takes_several_rounds_and_is_counted_exactly) {

@@ -193,13 +193,17 @@ static void pause_a_while(struct repairs *repairs) {
 static void drop_and_copy_back(struct repairs *repairs) {
     static const enum ledger_task copies[] = {LEDGER_TASK_IMPORT, LEDGER_TASK_LOAD,
                                               LEDGER_TASK_RESTORE};
+    const enum ledger_task copy =
+        copies[prng_below(&repairs->sim->prng, sizeof(copies) / sizeof(*copies))];
     run_copier(repairs, LEDGER_TASK_PAUSE);
+    repairs->accepts_damage = copy == LEDGER_TASK_LOAD; /* which needs an open name */
     run_copier(repairs, LEDGER_TASK_DROP);
+    repairs->accepts_damage = false;
     /* An earlier snapshot would lack the freezes that have passed the pause since. */
     ASSERT_CMP(repairs->dropped_ts, >, 0);
     do_chore(repairs, CHORE_SNAPSHOT);
     repairs->dropped_ts = 0;
-    run_copier(repairs, copies[prng_below(&repairs->sim->prng, sizeof(copies) / sizeof(*copies))]);
+    run_copier(repairs, copy);
     if (repairs->task != LEDGER_TASK_LOAD) return;
     /* A load begins the ledger anew, so the drop is in force until a resume forgets it. */
     repairs->accepts_damage = true;
