@@ -23,11 +23,14 @@
 /* A backup is late after so many of its longest pauses, and this margin. */
 #define BACKUP_LATE_PAUSES UINT64_C(3)
 #define BACKUP_LATE_MARGIN_MS 60000U
+/* An agent that was stopped in order has this long to return, as from a reboot. */
+#define BACKUP_STOPPED_MS_MAX 300000U
 #define TEXT_OF(slice) (int)(slice).len, (const char *)(slice).data
 
 struct note {
     uint64_t node_id;
     struct buf what, advice;
+    bool unhealthy;
 };
 
 static void add_take(cJSON *list, struct note *note) {
@@ -35,6 +38,7 @@ static void add_take(cJSON *list, struct note *note) {
     json_add_u64(object, "node", note->node_id);
     json_add_escaped(object, "what", slice_from_buf(&note->what));
     json_add_escaped(object, "advice", slice_from_buf(&note->advice));
+    if (note->unhealthy) json_add_bool(object, "unhealthy", true);
     buf_done(&note->what);
     buf_done(&note->advice);
 }
@@ -348,22 +352,30 @@ void placement_advise_on_pauses(struct placement_driver *driver, cJSON *list) {
 
 /* ---- backups ---- */
 
-/* No pace is known of an agent that was stopped in order, or is of a release up to 0.5.0. */
+/* Nothing tells the pace of a first copy, or of an agent of a release up to 0.5.0. Those are late
+ * only once their hold has expired. */
+static bool is_late(const struct placement_holds *holds, const struct history_hold *hold) {
+    if (hold->state != HISTORY_HOLD_ACTIVE) return hold->state == HISTORY_HOLD_EXPIRED;
+    const struct backup_note note = backup_note_decode(hold->note);
+    if (hold->progress_ts == 0 || note.place == 0) return false;
+    const uint64_t allowed_ms = note.pause_ms > 0
+                                    ? (BACKUP_LATE_PAUSES * note.pause_ms) + BACKUP_LATE_MARGIN_MS
+                                    : BACKUP_STOPPED_MS_MAX;
+    return placement_holds_age_ms(holds, hold->progress_ts) > allowed_ms;
+}
+
 void placement_advise_on_backups(const struct placement_holds *holds, cJSON *list) {
     for (uint32_t i = 0; i < holds->count; i++) {
         const struct history_hold *hold = &holds->items[i];
-        if (hold->kind != HISTORY_HOLD_CONTINUOUS_BACKUP || hold->state == HISTORY_HOLD_RELEASED ||
-            hold->progress_ts == 0)
-            continue;
-        const uint32_t pause_ms = backup_note_decode(hold->note).pause_ms;
-        const uint64_t age_ms = placement_holds_age_ms(holds, hold->progress_ts);
-        if (pause_ms == 0 || age_ms <= (BACKUP_LATE_PAUSES * pause_ms) + BACKUP_LATE_MARGIN_MS)
-            continue;
-        struct note note = {0};
-        buf_printf(&note.what, "the continuous backup %.*s is behind by %" PRIu64 " min",
-                   TEXT_OF(hold->name), age_ms / 60000);
-        buf_printf(&note.advice, "check its process, its log and its target; if it is retired, "
-                                 "drop its hold, which `flotilla admin holds list` shows");
+        if (hold->kind != HISTORY_HOLD_CONTINUOUS_BACKUP || !is_late(holds, hold)) continue;
+        struct note note = {.unhealthy = true};
+        /* Without the lag, since a reader dates a finding by how long its text has stood. */
+        buf_printf(&note.what, "the continuous backup %.*s has stopped, or is far behind",
+                   TEXT_OF(hold->name));
+        buf_printf(&note.advice,
+                   "check its process, its log and its target; if it is retired, run `flotilla "
+                   "admin holds drop %.*s`",
+                   TEXT_OF(hold->name));
         add_take(list, &note);
     }
 }

@@ -1,6 +1,7 @@
 /* Advice for which placement needs its own state. It travels as `advice: [{node (0: none in
- * particular), what, advice}]`, and readers show each item as a note (health.h). So it changes
- * neither health nor an exit code. Each function appends a bounded number of items to `list`. */
+ * particular), what, advice, unhealthy (only if true)}]`. Readers show an item as a note
+ * (health.h), or as a finding if it is unhealthy. Each function appends a bounded number of items
+ * to `list`. */
 #ifndef FLOTILLA_PLACEMENT_REPORT_ADVICE_H
 #define FLOTILLA_PLACEMENT_REPORT_ADVICE_H
 
@@ -13,7 +14,7 @@ struct placement_holds;
 void placement_advise_on_locations(struct placement_driver *driver, cJSON *list);
 void placement_advise_on_disks(struct placement_driver *driver, cJSON *list);
 void placement_advise_on_pauses(struct placement_driver *driver, cJSON *list);
-/* Continuous backups that are far behind their own pace. */
+/* Continuous backups that are far behind their own pace. These items are unhealthy. */
 void placement_advise_on_backups(const struct placement_holds *holds, cJSON *list);
 
 #endif

@@ -382,10 +382,14 @@ static void note_stalls(struct verdict *verdict, const struct placement_report_n
     }
 }
 
-static void note_advice(struct verdict *verdict, const struct placement_report *status) {
+static void judge_advice(struct verdict *verdict, const struct placement_report *status) {
     for (size_t i = 0; i < status->advice_count; i++) {
         const struct placement_report_advice *item = &status->advice[i];
-        note(verdict, placement_report_find_node(status, item->node), item->what, item->advice);
+        const struct placement_report_node *node = placement_report_find_node(status, item->node);
+        if (item->unhealthy)
+            find(verdict, node, item->what, UNKNOWN_TIME, item->advice);
+        else
+            note(verdict, node, item->what, item->advice);
     }
 }
 
@@ -649,7 +653,7 @@ void placement_health_judge(struct placement_health *health, const struct placem
         note_drained(&verdict, &status->nodes[i]);
         note_stalls(&verdict, &status->nodes[i]);
     }
-    note_advice(&verdict, status);
+    judge_advice(&verdict, status);
     health->healthy = health->findings.count == 0;
     placement_health_done(&last);
 }

@@ -21,6 +21,8 @@ void placement_add_outlook(struct placement_driver *driver, const struct placeme
     placement_advise_on_isolated(driver, list);
     placement_advise_on_disks(driver, list);
     placement_advise_on_pauses(driver, list);
+    /* A cluster that takes no writes has nothing to back up. */
+    if (status->role.role != CLUSTER_PRIMARY || status->restoring) return;
     const struct placement_holds holds = placement_status_holds(status);
     placement_advise_on_backups(&holds, list);
 }

@@ -87,6 +87,7 @@ static const struct placement_field advice_fields[] = {
     {PLACEMENT_VALUE(struct placement_report_advice, node)},
     {PLACEMENT_VALUE(struct placement_report_advice, what)},
     {PLACEMENT_VALUE(struct placement_report_advice, advice)},
+    {PLACEMENT_VALUE(struct placement_report_advice, unhealthy)},
 };
 static const struct placement_shape advice_shape =
     PLACEMENT_SHAPE(struct placement_report_advice, advice_fields);

@@ -87,6 +87,7 @@ struct placement_report_shortage {
 struct placement_report_advice {
     uint64_t node;
     const char *what, *advice;
+    bool unhealthy;
 };
 
 struct placement_report_members {

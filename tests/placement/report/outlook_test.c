@@ -1,6 +1,7 @@
 /* The status names doubtful input and nothing else, and says what waits for what. */
 #include "placement/report/outlook.h"
 
+#include "base/control/backup_note.h"
 #include "placement/report/health.h"
 #include "placement/report/status_print.h"
 #include "tests/placement/harness/calls.h"
@@ -44,14 +45,12 @@ static void teardown(void) {
 
 TestSuite(placement_outlook, .init = setup, .fini = teardown);
 
-static void expect_status(const char *words) {
-    struct placement_status status;
+static void expect_verdict(const struct placement_status *status, const char *words) {
     struct placement_report report = {0};
     struct placement_health health = {0};
-    placement_driver_summary(driver, group.now_us, &status);
-    cJSON *json = placement_status_json(&status);
+    cJSON *json = placement_status_json(status);
     buf_clear(&text);
-    placement_add_outlook(driver, &status, &text, json);
+    placement_add_outlook(driver, status, &text, json);
     placement_report_decode_status(&report, json);
     placement_health_judge(&health, &report, 0);
     placement_health_print(&health, &text);
@@ -61,6 +60,47 @@ static void expect_status(const char *words) {
     placement_health_done(&health);
     placement_report_done(&report);
     cJSON_Delete(json);
+}
+
+static void expect_status(const char *words) {
+    struct placement_status status;
+    placement_driver_summary(driver, group.now_us, &status);
+    expect_verdict(&status, words);
+}
+
+Test(placement_outlook, only_a_continuous_backup_that_is_far_behind_is_unhealthy) {
+    const struct {
+        uint64_t lag_s; /* 0: it has no restorable moment yet */
+        uint32_t pause_ms;
+        enum history_hold_state state;
+        bool is_late;
+    } rows[] = {
+        {110, 20000, HISTORY_HOLD_ACTIVE, false},    {130, 20000, HISTORY_HOLD_ACTIVE, true},
+        {7200, 3600000, HISTORY_HOLD_ACTIVE, false}, {290, 0, HISTORY_HOLD_ACTIVE, false},
+        {310, 0, HISTORY_HOLD_ACTIVE, true},         {0, 20000, HISTORY_HOLD_ACTIVE, false},
+        {0, 20000, HISTORY_HOLD_EXPIRED, true},      {7200, 20000, HISTORY_HOLD_RELEASED, false}};
+    const uint64_t second_ts = UINT64_C(1000) << PLACEMENT_TIMESTAMP_COUNTER_BITS;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct placement_status status;
+        struct buf note = {0};
+        placement_driver_summary(driver, group.now_us, &status);
+        backup_note_encode(&note, &(struct backup_note){.place = 1, .pause_ms = rows[i].pause_ms});
+        status.now_ts = 10000 * second_ts;
+        struct history_hold hold = {
+            .name = SLICE_LITERAL("backup/1"),
+            .kind = HISTORY_HOLD_CONTINUOUS_BACKUP,
+            .progress_ts = rows[i].lag_s ? status.now_ts - (rows[i].lag_s * second_ts) : 0,
+            .note = slice_from_buf(&note),
+            .state = rows[i].state};
+        status.holds = &hold;
+        status.hold_count = 1;
+        expect_verdict(&status, rows[i].is_late ? "NOT HEALTHY: the continuous backup" : "healthy");
+        cr_expect_eq(is_healthy, !rows[i].is_late, "row %zu", i);
+        hold.kind = HISTORY_HOLD_BACKUP;
+        expect_verdict(&status, "healthy");
+        cr_expect(is_healthy, "row %zu", i);
+        buf_done(&note);
+    }
 }
 
 static void expect_answer(const char *words, struct placement_admin_request request) {

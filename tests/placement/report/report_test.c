@@ -113,8 +113,9 @@ static cJSON *full_status(void) {
     /* outlook_test.c reads these from their printer, which needs a driver. */
     json_add_bool(full, "repair_paused", true);
     json_add_u64(full, "replace_after_ms", 1);
-    cJSON_AddItemToObject(full, "advice",
-                          cJSON_Parse("[{\"node\":1,\"what\":\"a\",\"advice\":\"b\"}]"));
+    cJSON_AddItemToObject(
+        full, "advice",
+        cJSON_Parse("[{\"node\":1,\"what\":\"a\",\"advice\":\"b\",\"unhealthy\":false}]"));
     return full;
 }
 
