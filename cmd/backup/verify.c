@@ -10,31 +10,45 @@
 
 struct verify_options {
     struct job_options job;
-    bool json;
+    bool json, files_only;
+    bool has_placement_flag;
 };
 
 struct verify_run {
     struct backup_verify found;
     struct progress progress;
-    struct buf holds; /* of the cluster, if it is asked */
+    const struct verify_options *options;
+    bool asks_cluster;
+    int cluster_exit_code;           /* of that question */
+    struct buf holds, cluster_error; /* its answer, or why there is none */
 };
 
 static const struct config_option option_table[] = {
     UPKEEP_OPTIONS(struct verify_options),
     JOB_OPTION(struct verify_options, "placement", CONFIG_ADDRESSES, placement, "",
-               "ask this cluster whether the backup lacks its newest files; only as a flag"),
+               "ask this cluster whether the backup lacks its newest files"),
+    OPTION_OF(struct verify_options, "files-only", CONFIG_BOOL, files_only, "false", "", 0, 0,
+              "ask no cluster: it is lost, or this is an earlier copy of the backup",
+              .flag_only = true),
     JOB_CONNECTION_OPTIONS(struct verify_options),
 };
+
+static void note_given(void *target, const char *name, bool on_command_line) {
+    struct verify_options *options = target;
+    if (on_command_line && strcmp(name, "placement") == 0) options->has_placement_flag = true;
+}
 
 static const struct config_table verify_table = {
     .command = "backup verify",
     .synopsis =
         "Reads every byte of a backup, and names the objects that are damaged or missing. "
-        "It may run while the backup grows. It needs no cluster, but only with --placement "
-        "can it notice that the newest files are missing. Exit codes: 0 intact, 1 damaged, "
+        "It may run while the backup grows. If --placement, its variable or the configuration "
+        "names a cluster, it asks that one where the backup must end. Exit codes: 0 intact, 1 "
+        "damaged, "
         "unreadable or without a restorable moment, 2 usage error, 3 the cluster is unavailable.",
     .examples = "  flotilla backup verify --from /mnt/backups/ledger --key-file backup.key\n",
     TABLE_OPTIONS(option_table),
+    .given = note_given,
 };
 
 static void show_progress(void *ctx) {
@@ -65,20 +79,36 @@ static void print_json(const struct backup_verify *found, bool ok, uint64_t newe
     common_print_json_take(object);
 }
 
-static bool has_newest_files(const struct upkeep *upkeep, const struct verify_run *run) {
-    const struct backup_catalog *catalog = backup_archive_catalog(upkeep->archive);
+/* Judges intact files by the moment that the cluster has recorded. The environment may well name
+ * another cluster than the backup's, but a flag must not. */
+static int check_end(const struct upkeep *upkeep, struct verify_run *run, uint64_t recorded_ts) {
     struct buf *error = &upkeep->job->error;
-    const uint64_t recorded_ts = recorded_moment(&run->holds, catalog);
-    if (recorded_ts == 0)
-        buf_printf(error, "the backup's files are intact, but this cluster has no record of it; "
-                          "check --placement, or leave it out");
-    else if (recorded_is_lost(recorded_ts, catalog, error))
-        buf_printf(error, ". The other files are intact. Put the missing ones back, or restart the "
-                          "backup with --accept-loss");
-    return error->len == 0;
+    if (run->cluster_exit_code != CMD_OK) {
+        buf_printf(error,
+                   "the backup's files are undamaged, but the cluster did not tell whether newer "
+                   "ones are missing: %s. If the cluster is lost, give --files-only",
+                   buf_text(&run->cluster_error));
+        return run->cluster_exit_code;
+    }
+    if (recorded_ts == 0 && run->asks_cluster && run->options->has_placement_flag)
+        buf_printf(error, "the backup's files are undamaged, but this cluster has no record of it; "
+                          "check --placement, or give --files-only");
+    else if (recorded_is_lost(recorded_ts, backup_archive_catalog(upkeep->archive), error))
+        buf_printf(error, ". The other files are undamaged. Put the missing ones back, or restart "
+                          "the backup with --accept-loss; for an earlier copy, give --files-only");
+    return error->len == 0 ? CMD_OK : CMD_FAILED;
 }
 
-static int verify(struct upkeep *upkeep, struct verify_run *run, bool json) {
+static void print_verdict(uint64_t newest_ts, bool is_end_known) {
+    if (is_end_known)
+        printf("the backup is intact; its newest moment is %s\n", moment_format(newest_ts).text);
+    else
+        printf("the backup is intact up to %s\nonly its own cluster (--placement) knows whether "
+               "newer files are missing\n",
+               moment_format(newest_ts).text);
+}
+
+static int verify(struct upkeep *upkeep, struct verify_run *run) {
     backup_archive_verify(upkeep->archive, &run->found, upkeep_answer, upkeep);
     int exit_code = upkeep_wait(upkeep);
     progress_finish(&run->progress);
@@ -94,42 +124,51 @@ static int verify(struct upkeep *upkeep, struct verify_run *run, bool json) {
     if (run->found.spared_ts > 0)
         buf_printf(&upkeep->job->error, ". The moment %s (--at %" PRIu64 ") can still be restored",
                    moment_format(run->found.spared_ts).text, run->found.spared_ts);
-    const bool is_alone = upkeep->job->options->skips_cluster;
-    bool ok = newest_ts > 0 && (is_alone || has_newest_files(upkeep, run));
-    if (json)
-        print_json(&run->found, ok, newest_ts);
-    else if (ok)
-        printf("the backup is intact; its newest moment is %s\n%s", moment_format(newest_ts).text,
-               is_alone ? "to check that no newer files are missing, add --placement\n" : "");
-    return ok ? CMD_OK : CMD_FAILED;
+    const uint64_t recorded_ts =
+        newest_ts > 0 ? recorded_moment(&run->holds, backup_archive_catalog(upkeep->archive)) : 0;
+    exit_code = newest_ts > 0 ? check_end(upkeep, run, recorded_ts) : CMD_FAILED;
+    if (run->options->json)
+        print_json(&run->found, exit_code == CMD_OK, newest_ts);
+    else if (exit_code == CMD_OK)
+        print_verdict(newest_ts, recorded_ts > 0);
+    return exit_code;
+}
+
+/* The files are read even if this fails: verifying matters most when the cluster is lost. */
+static void ask_cluster(struct job *job, struct verify_run *run) {
+    run->cluster_exit_code = job_connect(job);
+    if (job->control) run->cluster_exit_code = recorded_ask(job, &run->holds);
+    run->cluster_error = job->error;
+    job->error = (struct buf){0};
 }
 
 static int run_verify(struct job *job, void *values) {
     const struct verify_options *options = values;
-    struct verify_run run = {0};
+    const bool names_cluster = options->has_placement_flag || options->job.placement[0];
+    struct verify_run run = {.options = options,
+                             .asks_cluster = names_cluster && !options->files_only};
     progress_init(&run.progress, "verified");
     struct upkeep upkeep = {job, .each_turn = show_progress, .ctx = &run};
     job->passes_damage = true;
-    int exit_code = options->job.skips_cluster ? CMD_OK : job_connect(job);
-    if (job->control) exit_code = recorded_ask(job, &run.holds);
-    if (exit_code == CMD_OK) exit_code = upkeep_open(&upkeep);
-    if (exit_code == CMD_OK) exit_code = verify(&upkeep, &run, options->json);
+    if (run.asks_cluster) ask_cluster(job, &run);
+    int exit_code = upkeep_open(&upkeep);
+    if (exit_code == CMD_OK) exit_code = verify(&upkeep, &run);
     backup_archive_free(upkeep.archive);
     buf_done(&run.found.problems);
     buf_done(&run.holds);
+    buf_done(&run.cluster_error);
     return exit_code;
 }
 
-/* A variable or a shared file may name a cluster that is lost, which is when verifying matters. */
-static bool has_placement_flag(const struct command_args *args) {
+/* Loading the options already reads certificates and logs in, which a lost cluster prevents. */
+static bool has_files_only_flag(const struct command_args *args) {
     for (size_t i = 0; i < args->count; i++)
-        if (slice_has_prefix(slice_from_text(args->words[i]), SLICE_LITERAL("--placement")))
-            return true;
+        if (strcmp(args->words[i], "--files-only") == 0) return true;
     return false;
 }
 
 static int cmd_verify(const struct command_args *args) {
-    struct verify_options options = {.job.skips_cluster = !has_placement_flag(args)};
+    struct verify_options options = {.job.skips_cluster = has_files_only_flag(args)};
     return job_main(args, &options, &options.job, run_verify);
 }
 

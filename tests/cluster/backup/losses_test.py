@@ -8,6 +8,7 @@ import ctypes
 import json
 import pathlib
 import shutil
+import subprocess
 import unittest
 from typing import Any
 
@@ -46,6 +47,14 @@ class Losses(unittest.TestCase):
                              PATIENCE_S)
         self.assertEqual(result[0], code, result)
         return str(result[2])
+
+    def verify_with(self, placement: str, *options: str, code: int = 0) -> str:
+        """Only the environment names the cluster. Returns the complaints."""
+        done = subprocess.run([cluster.BIN, "backup", "verify", "--from", self.target, *options],
+                              env={**cluster.environment(), "FLOTILLA_PLACEMENT": placement},
+                              capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+        self.assertEqual(done.returncode, code, done)
+        return done.stderr
 
     def back_up(self, *options: str, code: int = 0) -> str:
         return self.job("backup", "run", "--keep-history", *options, code=code)
@@ -93,6 +102,11 @@ class Losses(unittest.TestCase):
         restore = "restore", "--prefix", "row/", "--overwrite"
         for words in ("backup", "verify"), ("backup", "run"), restore:
             self.assertIn("lacks its newest files", self.job(*words, code=1))
+        self.assertIn("lacks its newest files", self.verify_with(self.c.placement_address, code=1))
+        self.verify_with(self.c.placement_address, "--files-only")
+        lost = f"127.0.0.1:{cluster.free_port()}"
+        self.assertIn("--files-only", self.verify_with(lost, "--timeout-ms", "200", code=3))
+        self.verify_with(lost, "--files-only")
         self.job(*restore, "--at", self.backup.newest())
         self.set_safeguards("off")
         self.assertIn("lacks its newest files", self.job(*restore))
@@ -101,6 +115,7 @@ class Losses(unittest.TestCase):
         self.job("backup", "verify")
         self.c.admin("holds", "drop", self.backup.command("backup", "list")["hold"], "--yes")
         self.assertIn("no record", self.job("backup", "verify", code=1))
+        self.verify_with(self.c.placement_address)
         self.assertTrue(self.backup.command("backup", "verify")["ok"])
 
     def test_a_single_run_ends_the_continuous_one_only_with_consent(self) -> None:
