@@ -43,7 +43,7 @@ FAMILIES = (
     ("Placement", "admin nodes", "placement json Security Logging"),
     ("Admin", "admin nodes", "timeout-ms Placement"),
     ("Range", "admin range show", "range key hex Key"),
-    ("S3", "backup run", "s3-endpoint s3-region s3-credentials-file s3-ca-file"),
+    ("S3", "backup run", "s3-endpoint s3-region s3-credentials-file s3-ca-file insecure-endpoint"),
     ("Backup", "backup list", "from key-file S3"),
     ("Job", "backup run", "placement timeout-ms log-level Security"),
     ("Load", "bench put", "router target endpoints spread leaders etcd-remember clients "

@@ -2,7 +2,11 @@
  *
  *   note   format u8 (1) ‖ flags u8 (bit 0 ordered, 1 previous, 2 scan) ‖ prefix bytes ‖ sink bytes
  *          ‖ scan
- *   scan   sink hash u64 ‖ key bytes; only while the first scan runs, from cluster version 7
+ *   scan   (sink hash + sink offset) u64 ‖ key bytes; from cluster version 7
+ *
+ * `scan` is there while the first scan runs. Afterwards a sink that has offsets keeps it, with
+ * BACKUP_FEED_OFFSET_KEY. Releases up to 0.7.0 take a sum for the hash of another sink: they repeat
+ * an unfinished scan, and otherwise ignore it.
  */
 #ifndef FLOTILLA_BACKUP_FEED_DEFINITION_H
 #define FLOTILLA_BACKUP_FEED_DEFINITION_H
@@ -13,6 +17,7 @@
 #define BACKUP_FEED_NAME_BYTES_MAX 64u
 #define BACKUP_FEED_PREFIX_BYTES_MAX 512u
 #define BACKUP_FEED_SINK_BYTES_MAX 500u
+#define BACKUP_FEED_OFFSET_KEY "offset"
 
 _Static_assert(BACKUP_FEED_PREFIX_BYTES_MAX + BACKUP_FEED_SINK_BYTES_MAX + 6 <=
                    HISTORY_HOLD_NOTE_BYTES_MAX,
@@ -27,7 +32,7 @@ struct backup_feed_definition {
     /* The sink with this hash of its id has the keys before the prefix with this appended; empty:
      * none. If the note lacks the room, it is cut short, which only causes repeats. */
     struct slice scan_key;
-    uint64_t scan_sink;
+    uint64_t scan_sink; /* the hash, plus that sink's offset */
 };
 
 void backup_feed_definition_encode(struct buf *out,

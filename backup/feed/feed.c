@@ -8,7 +8,7 @@
 #include "base/numbers.h"
 
 /* The phase only advances. FINISHING: the last batch has gone to the sink. BREAKING: the changes
- * that it needs are gone, and it tells placement. */
+ * that it needs are gone, from the cluster or from the sink, and it tells placement. */
 enum phase { ACQUIRING, DELIVERING, FINISHING, BREAKING, ENDED };
 
 struct backup_feed {
@@ -70,10 +70,18 @@ static void on_written(void *ctx, enum status status, const char *error) {
     feed->review = NULL;
     feed->event_bytes += feed->events.bytes - feed->events.count * sizeof(struct range_event);
     backup_events_done(&feed->events);
+    if (status == STATUS_COMPACTED && feed->phase != ENDED) {
+        feed->phase = BREAKING;
+        feed->position.sink_offset = BACKUP_SINK_LOST; /* each restart would raise the real one */
+        feed->status = STATUS_IO;
+        buf_assign(&feed->error, slice_from_text(error));
+        return;
+    }
     if (status != STATUS_OK) {
         end_on_failure(feed, STATUS_IO, slice_from_text(error));
         return;
     }
+    feed->position.sink_offset = feed->config.sink->offset;
     feed->event_count += feed->batch.count;
     feed->ranges_left = feed->batch_ranges_left;
     if (feed->source.scanning)
@@ -95,6 +103,7 @@ static void write_batch(struct backup_feed *feed, bool with_mark) {
         .local_id = feed->position.local_id,
         .after_ts = max_u64(feed->position.start_ts, feed->position.delivered_ts),
         .continues = has_written && !feed->config.new_sink,
+        .sink_offset = feed->position.sink_offset,
         .events = feed->events.items,
         .count = feed->events.count,
         .resolved_ts = with_mark ? feed->source.resolved_ts : 0};
@@ -145,6 +154,7 @@ static void advance_phase(struct backup_feed *feed) {
     if (feed->phase != ENDED && feed->source.status == STATUS_COMPACTED) feed->phase = BREAKING;
     if (feed->phase == BREAKING && !backup_position_tell_break(position)) return;
     end_on_failure(feed, feed->source.status, slice_from_buf(&feed->source.text));
+    if (feed->phase == BREAKING) feed->phase = ENDED; /* for the sink's reason */
     const bool settled = !feed->writing && backup_position_is_stored(position);
     if ((feed->phase == ACQUIRING && feed->stop_wanted) || (feed->phase == FINISHING && settled))
         feed->phase = ENDED;

@@ -10,6 +10,8 @@
  *    is another: it takes several batches, with no mark between them.
  * 5. One batch is written while the next one fills. Reading stops while that one is full.
  * 6. A new feed delivers nothing until most nodes know of it, for placement may be lost.
+ * 7. The note keeps the sink's offset. Once the sink has fallen behind it, every run fails until
+ *    one is told of a new sink.
  *
  * One thread, the router's. */
 #ifndef FLOTILLA_BACKUP_FEED_FEED_H

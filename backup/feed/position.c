@@ -102,13 +102,20 @@ static uint64_t feed_id(const struct backup_position *position, uint64_t cluster
                              checksum64_seeded(slice_from_buf(&position->name), cluster_id));
 }
 
-/* Another sink gets the scan from its beginning. */
-static void take_scan_key(struct backup_position *position, const struct history_hold *hold) {
+/* Another sink begins at no offset, and gets an unfinished scan from its beginning. */
+static void take_sink_progress(struct backup_position *position, const struct history_hold *hold) {
     const struct backup_feed_config *config = position->config;
     struct backup_feed_definition stored;
-    if (hold->progress_ts > 0 || !backup_feed_definition_decode(hold->note, &stored)) return;
-    if (!config->new_sink && slice_equal(stored.sink, config->definition.sink) &&
-        stored.scan_sink == checksum64(config->sink_id))
+    if (!backup_feed_definition_decode(hold->note, &stored)) return;
+    const uint64_t offset = stored.scan_sink - checksum64(config->sink_id);
+    const bool continues = !config->new_sink && slice_equal(stored.sink, config->definition.sink);
+    const bool is_known = continues && stored.scan_key.len > 0 && offset <= BACKUP_SINK_LOST;
+    if (is_known) position->sink_offset = offset;
+    if (hold->progress_ts > 0) {
+        if (continues && !is_known) position->sink_offset = 1; /* it has taken a mark */
+        return;
+    }
+    if (is_known && !slice_equal(stored.scan_key, SLICE_LITERAL(BACKUP_FEED_OFFSET_KEY)))
         buf_assign(&position->scan_key, stored.scan_key);
     position->has_stale_scan = stored.scan_key.len > position->scan_key.len;
 }
@@ -126,7 +133,7 @@ static enum status take_hold(struct backup_position *position, const struct cont
     position->stores_scan = feature_is_on(FEATURE_LONG_SCANS, reply->facts.cluster_version);
     position->awaits_copies = hold->progress_ts == 0 && feature_is_on(FEATURE_RESTORED_PLACEMENT,
                                                                       reply->facts.cluster_version);
-    take_scan_key(position, hold);
+    take_sink_progress(position, hold);
     /* Another process may have created it since the list. */
     return check_definition(position->config, hold, &position->text);
 }
@@ -201,10 +208,14 @@ static struct control_request next_request(struct backup_position *position) {
     if (acquires && !position->existed) hold.ts = position->config->after_ts;
     const bool scans = position->stores_scan && position->delivered_ts + position->stored_ts == 0;
     struct backup_feed_definition definition = position->config->definition;
-    definition.scan_key = scans ? slice_from_buf(&position->scan_key) : SLICE_EMPTY;
-    definition.scan_sink = checksum64(position->config->sink_id);
+    if (scans)
+        definition.scan_key = slice_from_buf(&position->scan_key);
+    else if (position->stores_scan && position->sink_offset > 0)
+        definition.scan_key = SLICE_LITERAL(BACKUP_FEED_OFFSET_KEY);
+    definition.scan_sink = checksum64(position->config->sink_id) + position->sink_offset;
     const bool breaks = position->break_note != BACKUP_UNBROKEN;
-    if (breaks) backup_feed_definition_break(&definition);
+    if (breaks && position->sink_offset != BACKUP_SINK_LOST)
+        backup_feed_definition_break(&definition);
     buf_clear(&position->note);
     /* A new sink counts only once it has taken a mark. */
     if (acquires || scans || breaks || position->delivered_ts > 0)

@@ -5,7 +5,7 @@
 
 #include "backup/feed/feed.h"
 
-/* Of the note which says that the feed is broken. It gets one attempt. */
+/* Of the note which says that the feed is broken, or its sink lost. It gets one attempt. */
 enum backup_break { BACKUP_UNBROKEN, BACKUP_BREAK_DUE, BACKUP_BREAK_SENT };
 
 struct backup_position {
@@ -22,6 +22,7 @@ struct backup_position {
     uint64_t start_ts, acquired_ts;
     uint64_t delivered_ts; /* the feed sets it to each mark that the sink acknowledges */
     uint64_t stored_ts;    /* the last mark that placement has; 0: none */
+    uint64_t sink_offset;  /* as in sink.h; the feed sets it after each write */
     /* The sink has the scan up to this key, without the prefix. */
     struct buf scan_key;
     uint64_t scan_steps, sent_steps, stored_steps; /* how often it has advanced */

@@ -10,6 +10,7 @@
 struct backup_target_config {
     const char *url; /* a path, file:///PATH or s3://BUCKET/PATH */
     const char *s3_endpoint, *s3_region, *s3_credentials_file, *s3_ca_file;
+    bool insecure_endpoint; /* S3 and its token service may have http:// beyond loopback */
     bool writes; /* create the directory, and check that the target refuses to overwrite */
     bool shared; /* files get the mode that the umask allows, instead of being private */
     /* For a service. A directory that refuses access is then no wrong setting: its volume may be

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "rpc/security/tls/loopback.h"
+
 #define S3_PATH_BYTES_MAX 800 /* S3's keys have at most 1,024, with our names */
 #define TOPIC_BYTES_MAX 249
 
@@ -110,6 +112,23 @@ const char *backup_url_parse_endpoint(const char *text, struct slice *ret_host) 
                "https://s3.REGION.amazonaws.com";
     *ret_host = url.host;
     return NULL;
+}
+
+bool backup_url_is_loopback(struct slice hosts) {
+    struct buf host = {0};
+    bool is_loopback = true;
+    while (is_loopback && hosts.len > 0) {
+        buf_assign(&host, slice_next_item(&hosts));
+        is_loopback = rpc_host_is_loopback(buf_text(&host));
+    }
+    buf_done(&host);
+    return is_loopback;
+}
+
+bool backup_url_is_exposed(const char *endpoint) {
+    struct slice host = {0};
+    return !backup_url_parse_endpoint(endpoint, &host) && skip(&endpoint, "http://") &&
+           !backup_url_is_loopback(host);
 }
 
 void backup_url_name(const struct backup_url *url, struct buf *name) {

@@ -23,6 +23,13 @@ const char *backup_url_parse(const char *text, struct backup_url *ret_url);
 /* http[s]://HOST[:PORT][/]. `ret_host` includes the port. */
 const char *backup_url_parse_endpoint(const char *text, struct slice *ret_host);
 
+/* Whether every HOST[:PORT] of a comma-separated list is on loopback. No name is looked up. */
+bool backup_url_is_loopback(struct slice hosts);
+/* Whether an endpoint is valid, has http://, and lies beyond loopback. */
+bool backup_url_is_exposed(const char *endpoint);
+/* Ends the refusal of plaintext beyond loopback. */
+#define BACKUP_URL_PLAINTEXT_ADVICE ", or give --insecure-endpoint if you trust the network"
+
 /* Fills an empty buffer with a name that is the same for each spelling of a location that exists.
  * Brokers come and go, so their addresses do not count. */
 void backup_url_name(const struct backup_url *url, struct buf *name);

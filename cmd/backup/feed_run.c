@@ -29,7 +29,7 @@ struct feed_options {
     struct config_list name;
     char *prefix, *ledger, *after, *kafka_config_file;
     struct key_form form;
-    bool ordered, previous, scan, once, new_sink;
+    bool ordered, previous, scan, once, new_sink, share_files;
     uint64_t interval_ms, expire_after_s;
 };
 
@@ -53,6 +53,9 @@ static const struct config_option feed_options[] = {
            "from its position"),
     FLAG("once", once, "deliver the changes up to now, then exit"),
     FLAG("new-sink", new_sink, "let an existing feed continue in another sink"),
+    OPTION("share-files", CONFIG_BOOL, share_files, "false", "", 0, 0,
+           "let other accounts read the files in a directory, as far as the umask allows",
+           .flag_only = true),
     OPTION("interval", CONFIG_U64, interval_ms, CONFIG_AUTO, "ms", 10, 3600000,
            "how often to write a resolved mark and store the position; auto: 10 s for files and "
            "S3, otherwise 1 s"),
@@ -181,7 +184,7 @@ static int open_sink(struct run *run) {
         .hex = options->form.hex, .previous = options->previous, .ledger = *options->ledger != 0};
     if (writes_files(run)) {
         job->patience_us = options->once ? job->patience_us : UINT64_MAX;
-        job->shares_files = true;
+        job->shares_files = options->share_files;
         const int exit_code = job_open_target(job, true);
         if (exit_code == CMD_OK) run->config.sink = backup_files_sink_new(job->objects, style);
         return exit_code;
@@ -190,6 +193,7 @@ static int open_sink(struct run *run) {
     if (run->url.kind == BACKUP_URL_KAFKA) {
         const struct backup_kafka_config config = {.url = run->url,
                                                    .properties_file = options->kafka_config_file,
+                                                   .insecure = options->job.insecure_endpoint,
                                                    .style = style,
                                                    .ordered = options->ordered,
                                                    .timeout_ms = options->job.timeout_ms,

@@ -223,6 +223,7 @@ int job_open_target(struct job *job, bool writes) {
                                                 .s3_region = options->s3_region,
                                                 .s3_credentials_file = options->s3_credentials_file,
                                                 .s3_ca_file = options->s3_ca_file,
+                                                .insecure_endpoint = options->insecure_endpoint,
                                                 .writes = writes,
                                                 .shared = job->shares_files,
                                                 .is_lasting = job->patience_us == UINT64_MAX};

@@ -5,6 +5,7 @@
 #define FLOTILLA_CMD_BACKUP_JOB_H
 
 #include "backup/restore/restore.h"
+#include "cmd/backup/insecure_endpoint.h"
 #include "program/common.h"
 #include "rpc/router/router_runtime.h"
 
@@ -17,6 +18,7 @@ struct job_options {
     uint64_t retry_for_s;
     char *url, *key_file, *temp_dir;
     char *s3_endpoint, *s3_region, *s3_credentials_file, *s3_ca_file;
+    bool insecure_endpoint;
 };
 
 #define JOB_OPTION(type, name, kind, field, fallback, help) \
@@ -46,7 +48,8 @@ struct job_options {
         JOB_OPTION(type, "s3-credentials-file", CONFIG_PATH, s3_credentials_file, "",          \
                    "read S3 credentials from this file instead of the environment or ~/.aws"), \
         JOB_OPTION(type, "s3-ca-file", CONFIG_PATH, s3_ca_file, "",                            \
-                   "trust the certificate authority in this file for the S3 server")
+                   "trust the certificate authority in this file for the S3 server"),          \
+        INSECURE_ENDPOINT_OPTION(type, job.insecure_endpoint)
 
 /* For a command that opens a backup. `flag`: "to" or "from". */
 #define JOB_TARGET_OPTIONS(type, flag) JOB_TARGET_OPTIONS_WITH(type, flag, NULL)

@@ -196,7 +196,8 @@ static enum status open_source(struct copy *copy, const struct import_etcd_optio
                                               .ca_file = options->ca_file,
                                               .cert_file = options->cert_file,
                                               .key_file = options->key_file,
-                                              .timeout_ms = copy->timeout_us / 1000};
+                                              .timeout_ms = copy->timeout_us / 1000,
+                                              .insecure = options->insecure_endpoint};
     enum status status = etcd_source_new(&config, &copy->error, &copy->source);
     if (status != STATUS_OK || !options->user[0]) return status;
     struct secret password = {0};

@@ -31,6 +31,7 @@ static const struct special_option {
     {"etcd-cert", IMPORT_INPUT_ETCD, "it needs --from-etcd"},
     {"etcd-key", IMPORT_INPUT_ETCD, "it needs --from-etcd"},
     {"etcd-user", IMPORT_INPUT_ETCD, "it needs --from-etcd"},
+    {"insecure-endpoint", IMPORT_INPUT_ETCD, "it needs --from-etcd"},
     {"etcd-password-file", IMPORT_INPUT_ETCD_LOGIN, "it needs --from-etcd and --etcd-user"},
 };
 #define SPECIAL_OPTIONS (sizeof(special_options) / sizeof(special_options[0]))

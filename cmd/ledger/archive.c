@@ -124,6 +124,7 @@ static bool open_files(void *ctx, uint64_t run) {
                                                 .s3_region = job->s3_region,
                                                 .s3_credentials_file = job->s3_credentials_file,
                                                 .s3_ca_file = job->s3_ca_file,
+                                                .insecure_endpoint = job->insecure_endpoint,
                                                 .writes = true};
     archiving->exit_code =
         archive_files_open(&archiving->files, archiving->session, &target, archiving->key, run);

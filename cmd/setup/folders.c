@@ -156,6 +156,8 @@ static void add_server(struct setup *setup, const struct setup_host *host, struc
                       slice_from_secret(&setup->s3_credentials));
     if (is_backup && setup->key_name && !pem_file_exists(own_certs, setup->key_name))
         setup_replace(setup, own_certs, setup->key_name, slice_from_secret(&setup->key));
+    if (is_backup && setup->insecure_endpoint)
+        add(setup, folder, setup_text(setup, "%s.env", instance), SETUP_INSECURE_ENDPOINT "\n");
     add(setup, folder, setup_text(setup, "%s.yaml", instance), server.options);
 }
 

@@ -82,4 +82,6 @@ void setup_read_primary(struct setup *setup, const char *folder) {
     }
     read_target(setup, host_folder);
     read_credentials(setup, host_folder);
+    const char *variables = setup_text_of(setup, host_folder, "backup-main.env");
+    setup->insecure_endpoint = strstr(variables, SETUP_INSECURE_ENDPOINT) != NULL;
 }

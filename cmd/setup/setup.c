@@ -12,6 +12,7 @@
 
 #include "backup/io/url.h"
 #include "base/address.h"
+#include "cmd/backup/insecure_endpoint.h"
 #include "cmd/backup/keep_for.h"
 #include "program/common.h"
 #include "rpc/security/tls/loopback.h"
@@ -22,7 +23,7 @@ struct setup_options {
     struct config_list operands;
     char *backup, *s3_endpoint, *s3_region, *s3_credentials_file, *standby_of;
     char *backup_keep, *backup_key_file;
-    bool diff, update;
+    bool diff, update, insecure_endpoint;
 };
 
 static void refuse(struct setup *setup, const char *sentence) {
@@ -146,6 +147,10 @@ static const char *describe_s3(struct setup *setup, const struct setup_options *
     struct slice server;
     const char *problem = backup_url_parse_endpoint(options->s3_endpoint, &server);
     if (problem) return problem;
+    setup->insecure_endpoint = backup_url_is_exposed(options->s3_endpoint);
+    if (setup->insecure_endpoint && !options->insecure_endpoint)
+        return "--s3-endpoint is not on loopback, so the network could read the backup; use "
+               "https://" BACKUP_URL_PLAINTEXT_ADVICE;
     if (!backup_url_is_plain(slice_from_text(options->s3_region), "_-"))
         return "give an --s3-region such as eu-west-1";
     setup->backup = setup_text(
@@ -354,6 +359,7 @@ static const struct config_option option_list[] = {
     OPTION("s3-region", CONFIG_TEXT, s3_region, "the region of the bucket"),
     OPTION("s3-credentials-file", CONFIG_PATH, s3_credentials_file,
            "copy the backup's S3 credentials from this file"),
+    INSECURE_ENDPOINT_OPTION(struct setup_options, insecure_endpoint),
     OPTION("standby-of", CONFIG_PATH, standby_of,
            "write a standby of the cluster in this folder: it shares that one's CA, starts closed "
            "to writes, "

@@ -38,6 +38,7 @@ struct setup {
     const char *followed, *primary_ca;
     const char *primary_hosts;    /* likewise; each name stands between two line ends */
     struct secret s3_credentials; /* of either target; empty: there are none */
+    bool insecure_endpoint;       /* its job needs that flag */
     struct secret key;            /* likewise */
     const char *key_name;         /* of its file; NULL: there is none */
     const char *keep;             /* --backup-keep; NULL: it was not given */
@@ -47,6 +48,9 @@ struct setup {
     struct buf error;   /* its sentence */
     struct buf texts;   /* the pointers that setup_text has returned */
 };
+
+/* The line of a job's environment file that allows plaintext to its S3 server. */
+#define SETUP_INSECURE_ENDPOINT "FLAGS=--insecure-endpoint"
 
 extern const struct command command_setup;
 

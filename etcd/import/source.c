@@ -5,6 +5,7 @@
 #include <openssl/evp.h>
 
 #include "backup/io/library.h"
+#include "backup/io/url.h"
 #include "base/memory.h"
 
 /* etcd limits a page by keys alone. So pages grow while they are small, and begin anew when one
@@ -67,8 +68,15 @@ static enum status choose_url(struct etcd_source *source, const struct etcd_sour
         buf_printf(source->error, "etcd's certificates need an endpoint with https://");
         return STATUS_INVALID;
     }
-    buf_printf(&source->url, "%s://%.*s", secure || has_files ? "https" : "http", (int)len, host);
-    return STATUS_OK;
+    const bool has_tls = secure || has_files;
+    buf_printf(&source->url, "%s://%.*s", has_tls ? "https" : "http", (int)len, host);
+    if (has_tls || config->insecure || backup_url_is_loopback(slice_make(host, len)))
+        return STATUS_OK;
+    buf_printf(source->error,
+               "%s is not on loopback, so the network could read etcd's keys and password; use "
+               "https://" BACKUP_URL_PLAINTEXT_ADVICE,
+               buf_text(&source->url));
+    return STATUS_INVALID;
 }
 
 static void configure(struct etcd_source *source, const struct etcd_source_config *config) {

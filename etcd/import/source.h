@@ -10,11 +10,12 @@ struct etcd_source_config {
     const char *endpoint; /* [http[s]://]HOST:PORT; without a scheme, the files imply https */
     const char *ca_file, *cert_file, *key_file;
     uint64_t timeout_ms; /* of each request */
+    bool insecure;       /* it may have plaintext beyond loopback */
 };
 
 struct etcd_source;
 
-/* INVALID: the endpoint is none. `error` serves all later calls too. */
+/* INVALID: the endpoint is refused. `error` serves all later calls too. */
 enum status etcd_source_new(const struct etcd_source_config *config, struct buf *error,
                             struct etcd_source **ret_source) MUST_CHECK;
 void etcd_source_free(struct etcd_source *source);

@@ -1,5 +1,8 @@
 #include "backup/io/sink/kafka.h"
 
+#include <errno.h>
+#include <netdb.h>
+
 #include "backup/io/sink/kafka_library.h"
 #include "base/assert.h"
 #include "base/clock.h"
@@ -15,6 +18,8 @@
 /* The sink's own failures, under codes that no delivery report has. */
 #define UNCONFIRMED RD_KAFKA_RESP_ERR__NO_OFFSET
 #define OTHER_CLUSTER RD_KAFKA_RESP_ERR__CONFLICT
+#define TRUNCATED RD_KAFKA_RESP_ERR__PARTITION_EOF
+#define EXPOSED RD_KAFKA_RESP_ERR__NOT_CONFIGURED
 
 /* What has become of the producer's first message to a partition. */
 enum first_message { FIRST_UNSENT, FIRST_SENT, FIRST_STORED };
@@ -39,6 +44,8 @@ struct kafka {
     struct buf trouble; /* the library's last complaint */
     bool login_refused; /* since `trouble` was last empty */
     uint64_t warn_at_us;
+    uint64_t start_offset;           /* the sink's offset before the current batch */
+    _Atomic bool has_distant_broker; /* set by the library's threads, which were refused it */
 
     /* These end with the producer. */
     rd_kafka_t *producer;
@@ -77,6 +84,13 @@ static uint8_t *first_message(struct kafka *kafka, int32_t partition) {
     return &kafka->first_messages.data[partition];
 }
 
+static void note_stored(struct kafka *kafka, const rd_kafka_message_t *message) {
+    *first_message(kafka, message->partition) = FIRST_STORED;
+    if (message->partition != 0) return;
+    if ((uint64_t)message->offset < kafka->start_offset) kafka->failure.code = TRUNCATED;
+    kafka->writer.offset = max_u64(kafka->writer.offset, (uint64_t)message->offset + 1);
+}
+
 static void on_delivery(rd_kafka_t *producer, const rd_kafka_message_t *message, void *ctx) {
     struct kafka *kafka = ctx;
     kafka->unacknowledged--;
@@ -85,7 +99,24 @@ static void on_delivery(rd_kafka_t *producer, const rd_kafka_message_t *message,
         note_failure(kafka, message->err ? message->err : UNCONFIRMED,
                      slice_make(message->key, message->key_len), message->len);
     else
-        *first_message(kafka, message->partition) = FIRST_STORED;
+        note_stored(kafka, message);
+}
+
+/* On a thread of the library, in place of connect(2). */
+static int connect_to_loopback(int fd, const struct sockaddr *address, int len, const char *name,
+                               void *ctx) {
+    struct kafka *kafka = ctx;
+    char host[NI_MAXHOST];
+    if (getnameinfo(address, (socklen_t)len, host, sizeof(host), NULL, 0, NI_NUMERICHOST) != 0)
+        return EINVAL;
+    struct buf text = {0};
+    buf_printf(&text, address->sa_family == AF_INET6 ? "[%s]" : "%s", host);
+    const bool is_loopback = backup_url_is_loopback(slice_from_buf(&text));
+    buf_done(&text);
+    if (is_loopback)
+        return connect(fd, address, (socklen_t)len) == 0 || errno == EINPROGRESS ? 0 : errno;
+    kafka->has_distant_broker = true;
+    return EPERM;
 }
 
 static void on_error(rd_kafka_t *producer, int code, const char *reason, void *ctx) {
@@ -119,6 +150,7 @@ static int serve(struct kafka *kafka) {
     }
     const int count = kafka->api.rd_kafka_poll(kafka->producer, BACKUP_WRITER_POLL_MS);
     check_cluster_id(kafka);
+    if (kafka->has_distant_broker && !kafka->failure.code) kafka->failure.code = EXPOSED;
     return count;
 }
 
@@ -188,6 +220,7 @@ static void write_mark(struct kafka *kafka, uint64_t resolved_ts, const _Atomic 
         backup_line_of_mark(&kafka->line, resolved_ts);
         /* A compacted topic refuses a null key, and no user's key is empty. */
         produce(kafka, partition, SLICE_LITERAL(""), cancelled);
+        if (partition == 0) await_acknowledgements(kafka, cancelled);
     }
     await_acknowledgements(kafka, cancelled);
 }
@@ -209,6 +242,23 @@ static void attempt_write(struct kafka *kafka, const struct backup_feed_batch *b
     }
     await_acknowledgements(kafka, cancelled);
     if (batch->resolved_ts > 0) write_mark(kafka, batch->resolved_ts, cancelled);
+}
+
+static enum status refuse_plaintext(struct buf *error) {
+    buf_printf(error, "a Kafka broker is not on loopback, so the network could read the changes "
+                      "and any password; set security.protocol to ssl or sasl_ssl in "
+                      "--kafka-config-file" BACKUP_URL_PLAINTEXT_ADVICE);
+    return STATUS_INVALID;
+}
+
+static enum status explain_truncation(const struct kafka *kafka, struct buf *error) {
+    const struct slice topic = kafka->config.url.path;
+    buf_printf(error,
+               "the topic %.*s has lost messages that the feed had delivered: it was created "
+               "again, or truncated. If its consumers have read them all, add --new-sink; "
+               "otherwise replace the feed, with `flotilla feed drop --forget` and --scan",
+               (int)topic.len, topic.data);
+    return STATUS_COMPACTED;
 }
 
 static void explain(struct kafka *kafka, struct buf *error) {
@@ -283,6 +333,8 @@ static const char *prepare_retry(struct kafka *kafka) {
 static enum status write_batch(struct backup_writer *self, const struct backup_feed_batch *batch,
                                const _Atomic bool *cancelled, struct buf *error) {
     struct kafka *kafka = CONTAINER_OF(self, struct kafka, writer);
+    if (batch->sink_offset == BACKUP_SINK_LOST) return explain_truncation(kafka, error);
+    kafka->start_offset = self->offset = batch->sink_offset;
     for (;;) {
         buf_clear(&kafka->trouble);
         kafka->login_refused = false;
@@ -297,6 +349,8 @@ static enum status write_batch(struct backup_writer *self, const struct backup_f
         if (start_producer(kafka, error) != STATUS_OK) return STATUS_IO;
         await_metadata(kafka, cancelled);
     }
+    if (kafka->failure.code == TRUNCATED) return explain_truncation(kafka, error);
+    if (kafka->failure.code == EXPOSED) return refuse_plaintext(error);
     explain(kafka, error);
     return STATUS_IO;
 }
@@ -318,17 +372,24 @@ static enum status configure(struct kafka *kafka, struct buf *error) {
     api->rd_kafka_conf_set_dr_msg_cb(kafka->conf, on_delivery);
     api->rd_kafka_conf_set_error_cb(kafka->conf, on_error);
     api->rd_kafka_conf_set_log_cb(kafka->conf, NULL);
-    return backup_kafka_configure(api, kafka->conf, kafka->config.url.host,
-                                  kafka->config.properties_file, error);
+    const struct slice brokers = kafka->config.url.host;
+    const enum status status =
+        backup_kafka_configure(api, kafka->conf, brokers, kafka->config.properties_file, error);
+    if (status != STATUS_OK || kafka->config.insecure || backup_kafka_has_tls(api, kafka->conf))
+        return status;
+    api->rd_kafka_conf_set_connect_cb(kafka->conf, connect_to_loopback);
+    return backup_url_is_loopback(brokers) ? STATUS_OK : refuse_plaintext(error);
 }
 
 static enum status find_topic(struct kafka *kafka, struct buf *error) {
     const struct slice topic = kafka->config.url.path;
     const uint64_t deadline_us = now_us() + kafka->config.timeout_ms * 1000;
-    while (now_us() < deadline_us)
+    while (now_us() < deadline_us) {
         if (read_metadata(kafka)) return STATUS_OK;
+        if (kafka->has_distant_broker) return refuse_plaintext(error);
+    }
     buf_printf(error,
-               "cannot find the topic %.*s: %s; check the brokers, the topic and "
+               "cannot find the topic %.*s: %s; create it if it is new, or check the brokers and "
                "--kafka-config-file",
                (int)topic.len, topic.data, buf_text(&kafka->trouble));
     return STATUS_UNAVAILABLE;

@@ -5,7 +5,10 @@
  *    from a producer that it does not know, so a second batch could overtake a refused first one.
  * 2. A message counts only if a broker has answered for it. librdkafka also infers success from
  *    that of a later batch, which is wrong if the broker has forgotten the producer.
- * 3. A write counts only while the brokers report the cluster id that they had at the start. */
+ * 3. A write counts only while the brokers report the cluster id that they had at the start.
+ * 4. The sink's offset is the end of partition 0, which gets each mark first. A message that lands
+ *    below the offset shows that the topic was replaced or truncated, and no mark follows it.
+ * 5. Without TLS or consent, it connects only to loopback, whatever addresses the brokers name. */
 #ifndef FLOTILLA_BACKUP_IO_SINK_KAFKA_H
 #define FLOTILLA_BACKUP_IO_SINK_KAFKA_H
 
@@ -15,6 +18,7 @@
 struct backup_kafka_config {
     struct backup_url url;
     const char *properties_file; /* of librdkafka, for TLS and SASL; empty: none */
+    bool insecure;               /* brokers beyond loopback need no TLS */
     struct backup_line_style style;
     bool ordered;                     /* all events go to partition 0 */
     uint64_t timeout_ms;              /* for finding the topic at the start */

@@ -19,12 +19,15 @@ static const struct property {
     {"message.timeout.ms", "0", true},
     {"delivery.timeout.ms", "0", true},
     {"delivery.report.only.error", "false", true},
+    /* A topic that a broker creates in place of a deleted one lacks the earlier changes. */
+    {"allow.auto.create.topics", "false", true},
     {"partitioner", NULL, true},
     {"transactional.id", NULL, true},
     {"bootstrap.servers", NULL, true},
     {"metadata.broker.list", NULL, true},
     {"message.max.bytes", "16777216", false}, /* two values of 1 MiB, escaped sixfold */
     {"batch.size", "1000000", false},
+    {"ssl.endpoint.identification.algorithm", "https", false}, /* `none` before version 2.0 */
     {"socket.nagle.disable", "true", false},
     {"client.id", "flotilla-feed", false},
     {0},
@@ -104,6 +107,13 @@ void backup_kafka_limit_batches(const struct backup_kafka_api *api, rd_kafka_con
     const char *problem = set(api, conf, SLICE_LITERAL("batch.size"), slice_from_buf(&value));
     ASSERT(!problem);
     buf_done(&value);
+}
+
+bool backup_kafka_has_tls(const struct backup_kafka_api *api, const rd_kafka_conf_t *conf) {
+    char protocol[32] = "";
+    size_t size = sizeof(protocol);
+    return api->rd_kafka_conf_get(conf, "security.protocol", protocol, &size) == RD_KAFKA_CONF_OK &&
+           (strcmp(protocol, "ssl") == 0 || strcmp(protocol, "sasl_ssl") == 0);
 }
 
 bool backup_kafka_has_faulty_scram(const struct backup_kafka_api *api,

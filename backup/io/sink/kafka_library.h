@@ -16,6 +16,7 @@
     X(rd_kafka_conf_set_dr_msg_cb)      \
     X(rd_kafka_conf_set_error_cb)       \
     X(rd_kafka_conf_set_log_cb)         \
+    X(rd_kafka_conf_set_connect_cb)     \
     X(rd_kafka_new)                     \
     X(rd_kafka_destroy)                 \
     X(rd_kafka_topic_new)               \
@@ -43,6 +44,7 @@ enum status backup_kafka_configure(const struct backup_kafka_api *api, rd_kafka_
                                    struct buf *error) MUST_CHECK;
 void backup_kafka_limit_batches(const struct backup_kafka_api *api, rd_kafka_conf_t *conf,
                                 size_t bytes);
+bool backup_kafka_has_tls(const struct backup_kafka_api *api, const rd_kafka_conf_t *conf);
 /* Whether `conf` logs in with SCRAM, and the library does so in a way that Kafka 4 refuses. */
 bool backup_kafka_has_faulty_scram(const struct backup_kafka_api *api, const rd_kafka_conf_t *conf);
 

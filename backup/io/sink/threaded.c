@@ -23,6 +23,7 @@ static void run_write(struct backup_blocking_call *call, uint32_t thread_idx) {
 
 static void complete_write(struct backup_blocking_call *call) {
     struct threaded *threaded = CONTAINER_OF(call, struct threaded, call);
+    threaded->sink.offset = threaded->writer->offset;
     if (!call->cancelled) threaded->cb(call->owner, threaded->status, buf_text(&threaded->error));
 }
 

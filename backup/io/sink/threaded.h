@@ -14,6 +14,7 @@ struct backup_writer {
                          const _Atomic bool *cancelled, struct buf *error);
     void (*close)(struct backup_writer *self);
     _Atomic uint64_t progress; /* rises whenever the receiver takes a part of a batch */
+    uint64_t offset;           /* for backup_sink.offset; a write sets it */
 };
 
 /* The sink owns the writer. Both are for the loop's thread. */

@@ -168,7 +168,7 @@ static int remove_file(int root, const char *name) {
 static enum status explain(int failure, struct buf *error) {
     if (failure == LOCKS_OUT_OWNER) {
         buf_printf(error, ": the folder's owner could not read what root writes; run this command "
-                          "as the owner, with sudo -u");
+                          "as the owner, with sudo -u, or give a feed --share-files");
         return STATUS_INVALID;
     }
     if (failure == BACKUP_VOLUME_REPLACED) {

@@ -271,13 +271,14 @@ static const char *first_set(const char *option, const char *variable, const cha
 
 static struct backup_s3_server choose_server(const struct backup_target_config *config,
                                              const struct backup_s3_profile *profile) {
+    const char *endpoint = first_set(config->s3_endpoint, "AWS_ENDPOINT_URL_S3", NULL);
     const char *region = first_set(config->s3_region, "AWS_REGION", NULL);
     return (struct backup_s3_server){
-        first_set(config->s3_endpoint, "AWS_ENDPOINT_URL",
-                  backup_s3_profile_get(profile, BACKUP_S3_ENDPOINT)),
+        first_set(endpoint, "AWS_ENDPOINT_URL", backup_s3_profile_get(profile, BACKUP_S3_ENDPOINT)),
         first_set(region, "AWS_DEFAULT_REGION", backup_s3_profile_get(profile, BACKUP_S3_REGION)),
         first_set(config->s3_ca_file, "AWS_CA_BUNDLE",
-                  backup_s3_profile_get(profile, BACKUP_S3_CA_FILE))};
+                  backup_s3_profile_get(profile, BACKUP_S3_CA_FILE)),
+        config->insecure_endpoint};
 }
 
 static enum status configure(struct s3 *s3, const struct backup_target_config *config,

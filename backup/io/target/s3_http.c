@@ -46,7 +46,7 @@ struct backup_s3_http {
     } api;
     char *endpoint, *host, *region;
     char *ca_file; /* or NULL */
-    bool is_local;
+    bool is_local; /* no proxy may take its plaintext off this machine */
     CURL *handles[BACKUP_BLOCKING_THREADS_MAX]; /* each keeps its connection */
 };
 
@@ -105,11 +105,16 @@ static enum status set_server(struct backup_s3_http *http, const struct backup_s
         buf_printf(error, "%s", problem);
         return STATUS_INVALID;
     }
+    if (!server->insecure && backup_url_is_exposed(endpoint)) {
+        buf_printf(error,
+                   "%s is not on loopback, so the network could read the data and the tokens that "
+                   "go there; use https://" BACKUP_URL_PLAINTEXT_ADVICE,
+                   endpoint);
+        return STATUS_INVALID;
+    }
     http->endpoint = memory_copy_text(endpoint);
     http->endpoint[(const char *)host.data + host.len - endpoint] = '\0';
-    http->is_local = slice_has_prefix(host, SLICE_LITERAL("127.0.0.1:")) ||
-                     slice_has_prefix(host, SLICE_LITERAL("localhost:")) ||
-                     slice_has_prefix(host, SLICE_LITERAL("[::1]"));
+    http->is_local = backup_url_is_loopback(host);
     http->host = host_header(endpoint, host);
     http->region = memory_copy_text(region);
     const char *ca_file = server->ca_file ? server->ca_file : foreign_ca_file();

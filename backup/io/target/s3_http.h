@@ -9,6 +9,7 @@ struct backup_s3_http;
 
 struct backup_s3_server {
     const char *endpoint, *region, *ca_file; /* NULL if not set */
+    bool insecure;                           /* it may have http:// beyond loopback */
 };
 
 enum backup_s3_method { BACKUP_S3_GET, BACKUP_S3_PUT, BACKUP_S3_DELETE, BACKUP_S3_POST };

@@ -17,6 +17,7 @@ static const struct {
     [BACKUP_S3_ROLE] = {"role_arn", "AWS_ROLE_ARN"},
     [BACKUP_S3_SESSION_NAME] = {"role_session_name", "AWS_ROLE_SESSION_NAME"},
     [BACKUP_S3_ENDPOINT] = {"endpoint_url", NULL},
+    [BACKUP_S3_SERVICES] = {"services", NULL},
     [BACKUP_S3_REGION] = {"region", NULL},
     [BACKUP_S3_CA_FILE] = {"ca_bundle", NULL},
 };
@@ -83,6 +84,23 @@ static void lay_over(struct backup_s3_profile *profile, const struct slice *valu
     }
 }
 
+/* The endpoint_url in the group `s3 =` of the section [services NAME]; empty if there is none. */
+static struct slice endpoint_for_s3(struct slice text, struct slice name) {
+    struct backup_settings settings = {.rest = text};
+    size_t group_indent = SIZE_MAX; /* while the lines belong to that group */
+    while (backup_settings_next(&settings) == STATUS_OK) {
+        if (!slice_has_prefix(settings.section, SLICE_LITERAL("services ")) ||
+            !slice_equal(unquoted(without("services ", settings.section)), name))
+            continue;
+        if (settings.indent <= group_indent)
+            group_indent =
+                slice_equal(settings.name, SLICE_LITERAL("s3")) ? settings.indent : SIZE_MAX;
+        else if (slice_equal(settings.name, SLICE_LITERAL("endpoint_url")))
+            return value_of(BACKUP_S3_ENDPOINT, settings.value);
+    }
+    return SLICE_EMPTY;
+}
+
 enum status backup_s3_profile_parse(struct backup_s3_profile *profile, struct slice text,
                                     const char *name, struct buf *error) {
     struct slice values[BACKUP_S3_SETTING_COUNT] = {0};
@@ -100,6 +118,8 @@ enum status backup_s3_profile_parse(struct backup_s3_profile *profile, struct sl
         buf_printf(error, "line %u is not `name = value`", settings.line);
         return status;
     }
+    const struct slice endpoint = endpoint_for_s3(text, values[BACKUP_S3_SERVICES]);
+    if (endpoint.len > 0) values[BACKUP_S3_ENDPOINT] = endpoint;
     lay_over(profile, values);
     return STATUS_OK;
 }

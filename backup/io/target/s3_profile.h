@@ -13,6 +13,7 @@ enum backup_s3_setting {
     BACKUP_S3_ROLE,
     BACKUP_S3_SESSION_NAME,
     BACKUP_S3_ENDPOINT,
+    BACKUP_S3_SERVICES, /* names a section whose endpoint for S3 replaces the one above */
     BACKUP_S3_REGION,
     BACKUP_S3_CA_FILE,
     BACKUP_S3_SETTING_COUNT

@@ -24,6 +24,9 @@ static const struct row {
     {"RequestLimitExceeded", 0, STATUS_BUSY, NULL},
     {"InvalidObjectState", 0, STATUS_INVALID,
      "the object is archived, so bring it back to a storage class that can be read"},
+    /* It is not followed, so that the data goes to no other server than the configured one. */
+    {NULL, 307, STATUS_UNAVAILABLE,
+     "a new bucket may redirect for a while; give its region's own --s3-endpoint"},
     {NULL, 401, STATUS_INVALID, "check the credentials"},
     {NULL, 403, STATUS_INVALID, "check the credentials and their permissions"},
     {NULL, 408, STATUS_TIMEOUT, NULL},

@@ -34,7 +34,8 @@ enum status backup_s3_web_identity_open(const struct backup_s3_profile *profile,
     backup_s3_web_identity_default_url(s3, &usual);
     const char *given = backup_settings_variable("AWS_ENDPOINT_URL_STS");
     const struct backup_s3_server sts = {.endpoint = given ? given : buf_text(&usual),
-                                         .ca_file = s3->ca_file};
+                                         .ca_file = s3->ca_file,
+                                         .insecure = s3->insecure};
     struct slice host;
     enum status status = STATUS_INVALID;
     if (backup_url_parse_endpoint(sts.endpoint, &host))

@@ -286,6 +286,45 @@ Test(feed, another_sink_gets_the_whole_scan_even_if_its_first_run_is_killed) {
     deliver_first_page();
 }
 
+Test(feed, the_sinks_offset_outlasts_a_run_during_the_scan_and_after_it) {
+    world.config.sink->offset = 7;
+    deliver_first_page();
+    start();
+    answer_scan("b2", "");
+    cr_assert_eq(world.batch->sink_offset, 7);
+    world.config.sink->offset = 9;
+    acknowledge(1, 10);
+    start();
+    commit(11);
+    cr_assert_eq(world.batch->sink_offset, 9);
+}
+
+/* As for a feed of release 0.7.0. */
+Test(feed, a_sink_without_a_stored_offset_has_at_least_a_mark) {
+    start_following();
+    start();
+    commit(11);
+    cr_assert_eq(world.batch->sink_offset, 1);
+}
+
+Test(feed, a_sink_that_has_lost_changes_stays_lost_until_it_is_called_new) {
+    world.cluster_version = feature_version(FEATURE_LONG_SCANS);
+    world.config.sink->offset = 7;
+    start_following();
+    commit(11);
+    complete(STATUS_COMPACTED);
+    pass(0);
+    expect_end(STATUS_IO, "broken");
+    cr_assert_eq(world.hold.ts, 10);
+    start();
+    commit(11);
+    cr_assert_eq(world.batch->sink_offset, BACKUP_SINK_LOST);
+    world.config.new_sink = true;
+    start();
+    commit(11);
+    cr_assert_eq(world.batch->sink_offset, 0);
+}
+
 /* One event of the transaction at version 12, which has `count` of them. */
 static void answer_large(size_t number, size_t count) {
     const struct range_event event = {

@@ -62,6 +62,37 @@ Test(backup_url, refuses_slips_and_credentials) {
         cr_assert_not_null(backup_url_parse(texts[i], &url), "%s", texts[i]);
 }
 
+Test(backup_url, only_plaintext_beyond_loopback_is_exposed) {
+    const char *safe[] = {"https://s3.example", "http://127.0.0.1:9000", "http://127.8.0.2",
+                          "http://localhost/",  "http://[::1]:9000",     "http://[::1]"};
+    const char *exposed[] = {"http://s3.example", "HTTP://192.0.2.1:9000", "http://[2001:db8::1]",
+                             "http://localhost.example:80", "http://127.0.0.1.example"};
+    for (size_t i = 0; i < COUNT(safe); i++)
+        cr_expect_not(backup_url_is_exposed(safe[i]), "%s", safe[i]);
+    for (size_t i = 0; i < COUNT(exposed); i++)
+        cr_expect(backup_url_is_exposed(exposed[i]), "%s", exposed[i]);
+    cr_expect(backup_url_is_loopback(S("localhost,[::1]:2")));
+    cr_expect_not(backup_url_is_loopback(S("localhost:1,b:2")));
+}
+
+Test(backup_profile, the_endpoint_of_its_services_wins) {
+    const char *services[][2] = {
+        {"[services a]\nsts =\n endpoint_url = x\ns3 =\n b = c\n endpoint_url = s3 # d", "s3"},
+        {"[services a]\ns3 =\n b = c\nsts =\n endpoint_url = x", "all"},
+        {"[services b]\ns3 =\n endpoint_url = x", "all"}};
+    for (size_t i = 0; i < COUNT(services); i++) {
+        struct buf text = {0};
+        struct buf error = {0};
+        struct backup_s3_profile profile = {0};
+        buf_printf(&text, "[default]\nservices = a\nendpoint_url = all\n%s", services[i][0]);
+        cr_assert_eq(backup_s3_profile_parse(&profile, slice_from_buf(&text), "default", &error),
+                     STATUS_OK);
+        cr_expect_str_eq(backup_s3_profile_get(&profile, BACKUP_S3_ENDPOINT), services[i][1]);
+        backup_s3_profile_done(&profile);
+        buf_done(&text);
+    }
+}
+
 Test(backup_credentials, are_read_however_the_file_was_saved) {
     struct prng prng;
     prng_init(&prng, 1);

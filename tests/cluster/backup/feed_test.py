@@ -344,6 +344,37 @@ class Feeds(unittest.TestCase):
         self.once(*arguments, "--new-sink")
         self.assertEqual(self.consume(broker.lines), self.written)
 
+    def test_a_missing_topic_is_not_created(self):
+        broker, arguments = self.strict_kafka()
+        broker.has_topic = False
+        self.assertIn("create it", self.once(*arguments, "--timeout-ms", "2000", code=1))
+        self.assertFalse(broker.has_topic)
+
+    def test_a_topic_that_was_created_again_stops_every_run(self):
+        broker, arguments = self.strict_kafka()
+        for is_running in False, True:
+            self.write(a="1")
+            self.once(*arguments, "--new-sink")
+            self.once(*arguments)
+            feed = self.launch(*arguments) if is_running else None
+            with broker.lock:
+                broker.lines.clear()
+            if feed:
+                self.expect_end(feed, 1, "has lost messages")
+            self.assertIn("--new-sink", self.once(*arguments, code=1))
+            broker.lines += [{}] * 100000  # as from another producer
+            self.assertIn("has lost messages", self.once(*arguments, code=1))
+            self.assertNotIn("resolved", broker.lines[-1])
+            broker.lines.clear()
+
+    def test_files_are_private_unless_they_are_shared(self):
+        self.addCleanup(os.umask, os.umask(0o022))
+        for options, mode in ([], 0o600), (["--share-files"], 0o644):
+            folder = self.path / oct(mode)
+            self.once(folder, "--new-sink", *options)
+            self.assertEqual({path.stat().st_mode & 0o777 for path in folder.glob("changes/*")},
+                             {mode})
+
     def test_a_refused_scram_login_names_the_library_that_kafka_4_needs(self):
         _, arguments = self.strict_kafka("security.protocol=sasl_plaintext", "sasl.username=ada",
                                          "sasl.mechanism=SCRAM-SHA-512", "sasl.password=hunter2")

@@ -196,6 +196,23 @@ class S3(unittest.TestCase):
             self.await_stored(key)
         self.assertIn("does not come from S3", feed.log())
 
+    def test_a_feed_waits_out_a_temporary_redirect(self):
+        self.use_environment()
+        feed = self.start_feed()
+        self.s3.instead = {"PUT": s3_mock.error(307, "TemporaryRedirect")}
+        key = self.put()
+        cluster.wait_until("it is redirected", lambda: "HTTP 307" in feed.log())
+        self.s3.instead = {}
+        self.await_stored(key)
+
+    def test_the_endpoint_for_s3_wins_over_the_general_one(self):
+        self.use_environment()
+        own = self.enterContext(s3_mock.Server())
+        os.environ["AWS_ENDPOINT_URL_S3"] = own.endpoint
+        self.back_up()
+        self.assertTrue(own.signers and not self.s3.signers)
+        self.signer("--s3-endpoint", self.s3.endpoint)
+
     def test_no_refusal_is_a_usage_error(self):
         self.use_environment()
         for answer in [(404, PAGE, {}), s3_mock.error(404, "NoSuchBucket"),

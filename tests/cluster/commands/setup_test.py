@@ -116,6 +116,16 @@ class Setup(unittest.TestCase):
                       b"s3-credentials-file: /etc/flotilla/certs/backup-main/s3-credentials\n",
                       files["backup-main.yaml"])
 
+    def test_plaintext_to_s3_needs_a_flag_which_both_jobs_get(self):
+        backup = "--backup", "s3://a/b", "--s3-endpoint", "http://s3.example"
+        self.refused("--insecure-endpoint", *HOSTS, *backup)
+        self.set_up(*HOSTS, *backup, "--insecure-endpoint")
+        primary, self.folder = self.folder, self.top / "west"
+        self.set_up("dr1.example", "dr2.example", "dr3.example", "--standby-of", primary)
+        for file in (primary / "host-db1.example/backup-main.env",
+                     self.folder / "host-dr1.example/standby-main.env"):
+            self.assertEqual(file.read_text(), "FLAGS=--insecure-endpoint\n")
+
     def test_a_standby_shares_the_ca_and_follows_the_backup(self):
         credentials = self.top / "credentials"
         credentials.touch(0o600)

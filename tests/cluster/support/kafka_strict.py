@@ -2,6 +2,7 @@
 
 - A partition accepts any sequence number from a producer that it does not know.
 - The topic's size limit applies to a whole batch.
+- A request for a missing topic creates it, unless the client forbids that.
 
 It offers SCRAM and PLAIN, and refuses every login.
 """
@@ -16,9 +17,9 @@ import time
 from kafka_mock import NOT_LEADER, PRODUCE, TOO_LARGE
 
 FETCH, METADATA, JOIN_GROUP, HANDSHAKE, API_VERSIONS, NEW_PRODUCER, LOGIN = 1, 3, 11, 17, 18, 22, 36
-OUT_OF_ORDER, LOGIN_REFUSED = 45, 58
+UNKNOWN_TOPIC, OUT_OF_ORDER, LOGIN_REFUSED = 3, 45, 58
 # librdkafka infers the record format from FETCH, and support for SASL from JOIN_GROUP.
-VERSIONS = [(PRODUCE, 3, 3), (FETCH, 4, 4), (METADATA, 2, 2), (JOIN_GROUP, 0, 0), (HANDSHAKE, 0, 1),
+VERSIONS = [(PRODUCE, 3, 3), (FETCH, 4, 4), (METADATA, 4, 4), (JOIN_GROUP, 0, 0), (HANDSHAKE, 0, 1),
             (API_VERSIONS, 0, 3), (NEW_PRODUCER, 0, 0), (LOGIN, 0, 0)]
 TOPIC = "changes"
 PRODUCER_OFFSET = 43  # in a batch
@@ -73,9 +74,10 @@ class Broker(socketserver.ThreadingTCPServer):
     """The topic has one partition, whose messages are in `lines`."""
     daemon_threads = True
 
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), Connection)
-        self.url = f"kafka://127.0.0.1:{self.server_address[1]}/{TOPIC}"
+    def __init__(self, host="127.0.0.1"):
+        super().__init__((host, 0), Connection)
+        self.url = f"kafka://{host}:{self.server_address[1]}/{TOPIC}"
+        self.advertised, self.has_topic = self.server_address, True
         self.cluster_id, self.limit = "first", 1 << 20
         self.stumbles_at = None  # the batch, from 1, that it refuses while it forgets all producers
         self.lines, self.next_sequences = [], {}
@@ -92,7 +94,9 @@ class Broker(socketserver.ThreadingTCPServer):
             rows = b"".join(struct.pack(">hhhx", *row) for row in VERSIONS)
             return struct.pack(">hb", 0, len(VERSIONS) + 1) + rows + bytes(5)
         if kind == METADATA:
-            return self.metadata()
+            asked = request.read()
+            self.has_topic |= string(TOPIC) in asked and asked[-1] == 1
+            return bytes(4) + self.metadata()
         if kind == NEW_PRODUCER:
             return struct.pack(">ihqh", 0, 0, next(self.producers), 0)
         if kind == HANDSHAKE:
@@ -110,11 +114,13 @@ class Broker(socketserver.ThreadingTCPServer):
                 + struct.pack(">iihqqi", 1, 0, error, offset, -1, 0))
 
     def metadata(self):
-        host, port = self.server_address
+        host, port = self.advertised
         one = broker_id = struct.pack(">i", 1)
         broker = broker_id + string(host) + struct.pack(">ih", port, -1)
         partition = bytes(6) + broker_id + 2 * (one + broker_id)  # leader, replicas, those in sync
         topic = bytes(2) + string(TOPIC) + bytes(1) + one + partition
+        if not self.has_topic:
+            topic = struct.pack(">h", UNKNOWN_TOPIC) + string(TOPIC) + bytes(5)
         return one + broker + string(self.cluster_id) + broker_id + one + topic
 
     def append(self, batch):

@@ -68,9 +68,9 @@ class Server(http.server.ThreadingHTTPServer):
 
     request_queue_size = 32
 
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.endpoint = f"http://127.0.0.1:{self.server_port}"
+    def __init__(self, host="127.0.0.1"):
+        super().__init__((host, 0), Handler)
+        self.endpoint = f"http://{host}:{self.server_port}"
         self.lock = threading.Lock()
         self.objects = {}
         self.signers = []  # of each request: (key id, region, token)
