@@ -225,11 +225,11 @@ Test(placement_state_limits, the_settings_ascend_and_each_default_is_a_value) {
 }
 
 Test(placement_state_limits, safeguards_that_an_older_release_has_turned_off_count_as_not_set) {
-    const struct slice key = TEXT(SETTING_SAFEGUARDS);
-    cr_assert_eq(placement_options_set(&state.options, key, TEXT("off")), STATUS_OK);
-    cr_assert_eq(placement_settings_stored(&state.options, key).len, 0);
-    cr_assert_eq(placement_options_set(&state.options, key, TEXT("on")), STATUS_OK);
-    cr_assert(slice_equal(placement_settings_stored(&state.options, key), TEXT("on")));
+    const struct slice name = TEXT(SETTING_SAFEGUARDS);
+    cr_assert_eq(placement_options_set(&state.options, name, TEXT("off")), STATUS_OK);
+    cr_assert_eq(placement_settings_stored(&state.options, name).len, 0);
+    cr_assert_eq(placement_options_set(&state.options, name, TEXT("on")), STATUS_OK);
+    cr_assert(slice_equal(placement_settings_stored(&state.options, name), TEXT("on")));
 }
 
 Test(placement_state_limits, a_list_of_settings_may_have_what_this_program_does_not_know) {
