@@ -41,7 +41,9 @@ func (c *Client) Ledger(name string) *Ledger { return &Ledger{client: c, name: n
 //
 // Each call takes effect once. So do all calls for an account, or voids of a transfer, or imports,
 // with the same id here. An empty id stands for none.
-func (l *Ledger) WithChangeID(id string) *Ledger { return &Ledger{l.client, l.name, id} }
+func (l *Ledger) WithChangeID(id string) *Ledger {
+	return &Ledger{l.client, l.name, id, l.allowsInexact}
+}
 
 // A DeclinedError means that nothing has moved or changed. Every repeat of a transfer gets this
 // outcome, so a new try needs a new id.

@@ -129,7 +129,7 @@ class Drafts(unittest.TestCase):
                              "other transfers of 2024-01-01.*--continues-day")
         self.assertEqual(self.balances()["ada"], 51300)
         self.ledger("import", corrected, "--continues-day")
-        self.ledger("import", self.file(rows[0], "2024-01-01 18:00,bank,ada,4.00"))
+        self.ledger("import", self.file(rows[0], "2024-01-01T18:00Z,bank,ada,4.00"))
         self.assertEqual(self.balances()["ada"], 66700)
 
 
