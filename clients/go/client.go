@@ -42,7 +42,8 @@ type Config struct {
 	Addresses []string
 	Standby   []string // of a standby cluster; the client follows planned switches there and back
 	// CertsDir turns on TLS; the default is $FLOTILLA_CERTS_DIR. It has ca.crt, and without a User
-	// also tls.crt and tls.key. The client reads them again when a connection fails.
+	// also tls.crt and tls.key. The client reads them again when a connection fails. It refuses a
+	// server that ca.crl revokes, if that file is there, and reads it every second.
 	CertsDir          string
 	User, Password    string        // log in, which needs a CertsDir
 	Insecure          bool          // allows plaintext beyond loopback
@@ -150,6 +151,9 @@ func (config *Config) completeCertsDir() error {
 	var unreadable *os.PathError
 	if _, err := config.readTLS(); errors.As(err, &unreadable) {
 		return invalid("CertsDir needs ca.crt, and without User also tls.key and tls.crt: %v", err)
+	}
+	if _, err := readRevoked(config.CertsDir); errors.As(err, &unreadable) {
+		return invalid("the revocation list cannot be read: %v", err)
 	}
 	if absolute, err := filepath.Abs(config.CertsDir); err == nil {
 		config.CertsDir = absolute // the program may change its directory

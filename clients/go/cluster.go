@@ -239,7 +239,8 @@ func (l *link) dial() error {
 	}
 	security := grpc.WithInsecure()
 	if secure != nil {
-		security = grpc.WithTransportCredentials(credentials.NewTLS(secure))
+		checked := unrevoked{credentials.NewTLS(secure), l.cluster.config.CertsDir}
+		security = grpc.WithTransportCredentials(checked)
 	}
 	dialer := func(ctx context.Context, _ string) (net.Conn, error) {
 		return dialAny(ctx, ips, port)

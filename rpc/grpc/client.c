@@ -12,7 +12,7 @@
 #include "rpc/grpc/unreachable.h"
 #include "rpc/metrics.h"
 #include "rpc/security/login/login.h"
-#include "rpc/security/tls/tls.h"
+#include "rpc/security/tls/tls_internal.h"
 
 #define RETRY_BACKOFF_MIN_US 20000u
 #define RETRY_BACKOFF_MAX_US 200000u
@@ -58,6 +58,7 @@ static void report_if_outdated(struct rpc_stream *stream) {
  * the new certificates. An open stream ends with its server's certificate. */
 static void close_stuck_streams(struct rpc_timer *timer) {
     struct rpc_client *client = CONTAINER_OF(timer, struct rpc_client, stuck_timer);
+    rpc_tls_catch_up(rpc_loop_tls(client->loop));
     for (struct list_node *node = client->streams.next; node != &client->streams;
          node = node->next) {
         struct rpc_stream *stream = CONTAINER_OF(node, struct rpc_stream, owner_node);
@@ -84,6 +85,7 @@ static bool was_too_slow(const struct rpc_client *client) {
 }
 
 struct rpc_channel *rpc_client_channel(struct rpc_client *client, const char *method) {
+    if (!rpc_loop_running(client->loop)) rpc_tls_catch_up(rpc_loop_tls(client->loop));
     if (!client->channel || !rpc_channel_usable(client->channel, method) ||
         is_needlessly_patient(client)) {
         uint32_t timeout_ms = was_too_slow(client) ? 2 * client->channel->connect_timeout_ms

@@ -1,10 +1,11 @@
 // A connection to one server. Whatever goes wrong in gRPC leaves this file as a Failure.
-import { isIP } from "node:net";
-import { checkServerIdentity, type SecureContext } from "node:tls";
+import { isIP, type Socket } from "node:net";
+import { checkServerIdentity, type SecureContext, type TLSSocket } from "node:tls";
 
 import * as grpc from "@grpc/grpc-js";
 
 import { Denied, Ended, Invalid, Standby, Unavailable, type NotDone } from "./errors";
+import type { Revocations } from "./revocations";
 import { timerMs } from "./values";
 import { promised, type Method } from "./wire";
 
@@ -15,6 +16,8 @@ const FINAL = new Map<Code, typeof NotDone>([
 ]);
 const MESSAGE_BYTES_MAX = 15 << 20; // a larger one would break the stream that other calls share
 const HANDSHAKE_MS = 20_000;
+const REVOCATIONS_MS = 1000; // an open connection reads ca.crl this often
+const REVOKED = "the server's certificate is revoked";
 const CONNECTIONS_MAX = 16; // of a link
 const STREAMS_ASSUMED = 100; // of a connection; RFC 9113 asks servers to allow no fewer
 // grpc-js hides the HTTP status and the code of a reset, and tells them only in these words.
@@ -28,6 +31,11 @@ const OPTIONS: grpc.ChannelOptions = {
   "grpc.enable_http_proxy": 0,
   "grpc.service_config_disable_resolution": 1,
 };
+
+export interface Tls {
+  context: SecureContext;
+  revocations: Revocations;
+}
 
 /** What a call is an attempt of. At its end, a call that is still under way is withdrawn. */
 export interface Owner {
@@ -98,27 +106,49 @@ function asIs(message: Buffer): Buffer {
   return message;
 }
 
-/** grpc-js never ends a handshake with a frozen server, whose socket would keep Node running. */
-function boundHandshakes(credentials: grpc.ChannelCredentials): void {
+/** Hangs up on a server that is revoked, now or later. Throws if it is now. */
+function watchRevocations(socket: Socket, revocations: Revocations): void {
+  let isRevoked: () => boolean;
+  try {
+    isRevoked = revocations.judge((socket as TLSSocket).getPeerCertificate(true));
+    if (isRevoked()) throw new Error(REVOKED);
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
+  const timer = setInterval(() => {
+    if (isRevoked()) socket.destroy(new Error(REVOKED));
+  }, REVOCATIONS_MS).unref();
+  socket.once("close", () => clearInterval(timer));
+}
+
+/**
+ * Judges the server before grpc-js sends anything. It also bounds the handshake: grpc-js never ends
+ * one with a frozen server, whose socket would keep Node running.
+ */
+function guardHandshakes(credentials: grpc.ChannelCredentials, revocations: Revocations): void {
   const create = credentials._createSecureConnector.bind(credentials);
   credentials._createSecureConnector = (...target) => {
     const connector = create(...target);
     const shake = connector.connect.bind(connector);
-    connector.connect = (socket) => {
+    connector.connect = async (socket) => {
       const giveUp = (): unknown => socket.destroy(new Error("the TLS handshake took too long"));
       const timer = setTimeout(giveUp, HANDSHAKE_MS).unref();
-      return shake(socket.unref()).finally(() => clearTimeout(timer));
+      const secured = await shake(socket.unref()).finally(() => clearTimeout(timer));
+      watchRevocations(secured.socket, revocations);
+      return secured;
     };
     return connector;
   };
 }
 
-function connect(address: string, tls?: SecureContext): grpc.Client {
+function connect(address: string, tls?: Tls): grpc.Client {
   if (!tls) return new grpc.Client(address, grpc.credentials.createInsecure(), OPTIONS);
   const host = address.replace(/^\[|\]?:\d+$/g, "");
-  const credentials = grpc.credentials.createFromSecureContext(
-    tls, { checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate) });
-  boundHandshakes(credentials);
+  const credentials = grpc.credentials.createFromSecureContext(tls.context, {
+    checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
+  });
+  guardHandshakes(credentials, tls.revocations);
   // Node objects to an IP address as the name in a handshake. The certificate must still have it.
   const name = isIP(host) ? { "grpc.ssl_target_name_override": "flotilla" } : {};
   return new grpc.Client(address, credentials, { ...OPTIONS, ...name });
@@ -153,13 +183,13 @@ export class Link {
   private onDrained?: () => void;
   #token: string; // as all that can hold it, this is hidden from console.log
   private streamsMax?: number; // of each connection; known from the first answer on
-  readonly #tls?: SecureContext;
+  readonly #tls?: Tls;
   readonly #client: grpc.Client; // of the first connection
   readonly #connections: Connection[];
   readonly #calls = new Set<grpc.Call>(); // closing the channel would leave them open
 
   constructor(
-    readonly address: string, tls: SecureContext | undefined, token: string,
+    readonly address: string, tls: Tls | undefined, token: string,
     private readonly clientName: string,
   ) {
     this.#token = token;

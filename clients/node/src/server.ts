@@ -1,12 +1,13 @@
 // Connecting to one address: TLS, the login, and a new link whenever the last one has broken.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { createSecureContext, type SecureContext } from "node:tls";
+import { createSecureContext } from "node:tls";
 
 import { Invalid } from "./errors";
 import { Joiner } from "./joiner";
-import { asFailure, Code, Failure, Link, within } from "./link";
+import { asFailure, Code, Failure, Link, within, type Tls } from "./link";
 import { Pipe, type Hints } from "./pipe";
+import { Revocations } from "./revocations";
 import { AUTH, HEALTH } from "./wire";
 
 const CONNECT_MS = 3000;
@@ -28,13 +29,15 @@ export interface Identity {
 }
 
 /** Each connection reads the files again, so it has a renewed certificate. */
-export function readTls({ certsDir, login }: Identity): SecureContext | undefined {
+export function readTls({ certsDir, login }: Identity): Tls | undefined {
   if (!certsDir) return undefined;
   const names = login ? ["ca.crt"] : ["ca.crt", "tls.key", "tls.crt"];
   try {
     const [ca, key, cert] = names.map((name) => readFileSync(join(certsDir, name)));
-    return createSecureContext({ ca, key, cert });
+    const revocations = new Revocations(join(certsDir, "ca.crl"), ca.toString());
+    return { context: createSecureContext({ ca, key, cert }), revocations };
   } catch (error) {
+    if (error instanceof Invalid) throw error;
     throw new Invalid("certsDir needs ca.crt, and without a user and password also tls.key and "
       + `tls.crt: ${(error as Error).message}`);
   }

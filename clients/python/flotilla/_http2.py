@@ -18,6 +18,8 @@ from h2.errors import ErrorCodes
 from h2.exceptions import H2Error, StreamClosedError
 from h2.settings import SettingCodes, Settings
 
+from ._revocations import CertificateId, Revocations, chain_of
+
 Headers = tuple[tuple[str, str], ...]
 
 NUMBER_MAX = 2**31 - 1
@@ -26,6 +28,7 @@ WINDOW_BYTES = 4 << 20  # of a stream; a server sends no more than this ahead of
 GRANT_BYTES = WINDOW_BYTES // 4
 # Silence is counted in ticks, so a program that has stood still does not blame its server.
 TICK_S, PING_TICKS, DEAD_TICKS = 1.0, 2, 5
+REVOKED = "the server's certificate is revoked"
 CUT = "the stream was reset, as a proxy does at its limits; see docs/proxies.md"
 
 # Its debug lines show every header, so a program's own debug log would hold the login's token.
@@ -84,6 +87,8 @@ class Connection(asyncio.Protocol):
         self.loop = asyncio.get_running_loop()
         self.broken = ""
         self.draining = False  # it closes with its last exchange
+        self.revocations: Revocations | None = None  # with TLS; set before it is dialled
+        self._chain: frozenset[CertificateId] = frozenset()  # the server's
         self._on_goaway = on_goaway
         self._transport: asyncio.Transport | None = None
         self._h2 = Machine()
@@ -159,6 +164,14 @@ class Connection(asyncio.Protocol):
         self._transport = cast(asyncio.Transport, transport)
         if self.broken:
             self._transport.abort()
+            return
+        if self.revocations:  # now, because exchanges may be waiting to be sent
+            try:
+                self._chain = chain_of(transport.get_extra_info("ssl_object"))
+            except ValueError as error:
+                self.close(f"the server's certificate is unreadable: {error}")
+            self._close_if_revoked()
+        if self.broken:
             return
         CONNECTIONS.add(self)
         self._h2.initiate_connection()
@@ -240,8 +253,13 @@ class Connection(asyncio.Protocol):
                 self._h2.reset_stream(exchange.number, ErrorCodes.CANCEL)
         exchange.wake()
 
+    def _close_if_revoked(self) -> None:
+        if self.revocations and self.revocations.has(self._chain):
+            self.close(REVOKED)
+
     def _tick(self) -> None:
         self._timer = self.loop.call_later(TICK_S, self._tick)
+        self._close_if_revoked()
         self._silent_ticks = self._silent_ticks + 1 if self._open or self._queued else 0
         if self._silent_ticks >= DEAD_TICKS:
             self.close("the server does not answer pings")

@@ -9,9 +9,11 @@ import struct
 import time
 import urllib.parse
 from collections.abc import Awaitable, Callable
+from typing import NamedTuple
 
 from ._errors import Denied, Ended, Invalid, NotDone, Standby, Unavailable
 from ._http2 import Connection, Headers
+from ._revocations import Revocations
 from ._timeout import Timeout
 
 Code = enum.Enum("Code", [
@@ -60,10 +62,18 @@ def reason_of_released_text(text: str) -> str:
     return "NOT_WRITTEN" if unchanged else "OTHER"
 
 
-async def dial(ip: str, host: str, port: int, tls: ssl.SSLContext | None,
-               connection: Connection) -> None:
+class Tls(NamedTuple):
+    context: ssl.SSLContext
+    revocations: Revocations
+
+
+async def dial(ip: str, host: str, port: int, tls: Tls | None, connection: Connection) -> None:
+    connection.revocations = tls.revocations if tls else None
     transport, _ = await connection.loop.create_connection(
-        lambda: connection, ip, port, ssl=tls, server_hostname=host if tls else None)
+        lambda: connection, ip, port, ssl=tls.context if tls else None,
+        server_hostname=host if tls else None)
+    if tls and connection.broken:
+        raise ConnectionError(connection.broken)
     secured = transport.get_extra_info("ssl_object")
     if secured and secured.selected_alpn_protocol() != "h2":
         raise ConnectionError("the server does not offer HTTP/2 in its TLS handshake (ALPN)")
@@ -86,7 +96,7 @@ class Link:
         self._dial: Callable[[Connection], Awaitable[None]] | None = None
         self._spares: dict[Connection, asyncio.Task[None]] = {}  # with the task that dials each
 
-    async def open(self, ip: str, host: str, port: int, tls: ssl.SSLContext | None) -> None:
+    async def open(self, ip: str, host: str, port: int, tls: Tls | None) -> None:
         """Raises OSError."""
         authority = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
         self._head = (

@@ -11,8 +11,9 @@ from collections.abc import Callable
 
 from ._errors import Invalid
 from ._joiner import Joiner
-from ._link import CONNECT_S, Code, Failure, Link
+from ._link import CONNECT_S, Code, Failure, Link, Tls
 from ._pipe import Pipe
+from ._revocations import Revocations
 from ._threads import resolve
 from ._timeout import Timeout
 from .v1 import auth_pb2 as auth
@@ -32,7 +33,7 @@ class Identity:
     token: str = ""  # all servers of a cluster accept it
     logs_in: bool = True  # False: it only asks for the cluster's role
 
-    def read_tls(self) -> ssl.SSLContext | None:
+    def read_tls(self) -> Tls | None:
         """Each connection reads the files again, so it has a renewed certificate."""
         if not self.certs_dir:
             return None
@@ -49,14 +50,14 @@ class Identity:
         except OSError as error:
             raise Invalid("certs_dir needs ca.crt, and without a user and password also tls.key "
                           f"and tls.crt: {error}") from error
-        return tls
+        return Tls(tls, Revocations(self.certs_dir / "ca.crl"))
 
     def check_files(self) -> None:
         """Their contents may be in the middle of a renewal, so only a connection judges those."""
         try:
             self.read_tls()
         except Invalid as error:
-            if not isinstance(error.__cause__, ssl.SSLError):
+            if not isinstance(error.__cause__, (ssl.SSLError, ValueError)):
                 raise
 
 

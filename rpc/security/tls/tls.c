@@ -29,8 +29,9 @@ struct rpc_tls {
     struct list_node followers;
     struct list_node in_followers; /* of its leader; alone without one */
     struct rpc_timer timer;
-    struct buf problem; /* of the last reload */
-    size_t warnings;    /* that were due at the last look */
+    uint64_t reload_at_us; /* when the timer is due; 0: it has none */
+    struct buf problem;    /* of the last reload */
+    size_t warnings;       /* that were due at the last look */
 };
 
 static struct rpc_tls *new_take(const struct rpc_tls_config *config, struct tls_files *files) {
@@ -203,7 +204,8 @@ static void report_expiry(struct rpc_tls *tls) {
 }
 
 static void start_timer(struct rpc_tls *tls) {
-    rpc_timer_start(tls->loop, &tls->timer, rpc_loop_now_us(tls->loop) + RPC_TLS_RELOAD_US);
+    tls->reload_at_us = rpc_loop_now_us(tls->loop) + RPC_TLS_RELOAD_US;
+    rpc_timer_start(tls->loop, &tls->timer, tls->reload_at_us);
 }
 
 static void timer_fired(struct rpc_timer *timer) {
@@ -211,6 +213,11 @@ static void timer_fired(struct rpc_timer *timer) {
     reload(tls);
     report_expiry(tls);
     start_timer(tls);
+}
+
+void rpc_tls_catch_up(struct rpc_tls *tls) {
+    if (tls && tls->reload_at_us > 0 && rpc_loop_now_us(tls->loop) >= tls->reload_at_us)
+        timer_fired(&tls->timer);
 }
 
 void rpc_tls_watch(struct rpc_tls *tls, struct rpc_loop *loop) {

@@ -7,6 +7,9 @@
 
 /* From now until rpc_tls_free, the loop reloads the files and warns of their expiry. */
 void rpc_tls_watch(struct rpc_tls *tls, struct rpc_loop *loop);
+/* Reloads the files now if that is overdue, as after a library's loop has stood still between two
+ * calls. Only from a timer, or while the loop does not run. NULL is fine. */
+void rpc_tls_catch_up(struct rpc_tls *tls);
 /* A reference to the files in use. Any thread. */
 struct tls_files *rpc_tls_files(struct rpc_tls *tls);
 bool rpc_tls_uses(const struct rpc_tls *tls, const struct tls_files *files);

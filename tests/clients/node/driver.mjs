@@ -210,8 +210,8 @@ function describe(error) {
 
 async function obey([addresses, timeoutMs, certsDir, user, password]) {
   db = new Client(addresses, {
-    timeoutMs: Number(timeoutMs), certsDir, user, password, standby: process.env.DRIVER_STANDBY,
-    clientName: process.env.DRIVER_NAME,
+    timeoutMs: Number(timeoutMs), certsDir, ...user && { user, password },
+    standby: process.env.DRIVER_STANDBY, clientName: process.env.DRIVER_NAME,
   });
   for (;;) {
     const { value: line = "close" } = await lines.next();

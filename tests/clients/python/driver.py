@@ -55,7 +55,8 @@ def listed(rows):
 class Commands:
     def __init__(self, addresses, timeout_ms, certs_dir=None, user=None, password=None):
         self.db = flotilla.Client(addresses, timeout=int(timeout_ms) / 1000, certs_dir=certs_dir,
-                                  user=user, password=password, standby=os.getenv("DRIVER_STANDBY"),
+                                  user=user or None, password=password or None,
+                                  standby=os.getenv("DRIVER_STANDBY"),
                                   client_name=os.getenv("DRIVER_NAME"))
 
     def put(self, key, value, lease=None):
