@@ -65,9 +65,8 @@ int main(int argc, char **argv) {
     else if (code == FLOTILLA_UNKNOWN)
         fprintf(stderr,
                 "unknown: %s\nBefore you run it again, settle it with\n"
-                "flotilla txn --request-id %s --status %s\n",
-                report->text, (const char *)report->request_id.data,
-                (const char *)report->anchor.data);
+                "flotilla txn --request-id %s --settle\n",
+                report->text, (const char *)report->request_id.data);
     else
         fprintf(stderr, "not moved: %s\n",
                 transfer.bad_balance ? "the balance is not a number" : report->text);

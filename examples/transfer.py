@@ -204,7 +204,7 @@ def main():
         if isinstance(error, Failed) and error.outcome.state == Outcome.UNKNOWN:
             name = error.txn.request_id.decode()
             return (f"{error}\nBefore you run it again, settle it with\n"
-                    f"flotilla txn --request-id {name} --status {name}")
+                    f"flotilla txn --request-id {name} --settle")
         return f"not moved: {error}"
     said = {True: "moved", False: "not covered", None: "committed by an earlier attempt"}[moved]
     print(f"{said}, attempts: {count}")

@@ -82,6 +82,18 @@ void flotilla_command_if_unchanged(struct flotilla_command *command, struct flot
                   .kind = TXN_GUARD_UNCHANGED, .end = library_slice(end), .version = version});
 }
 
+void flotilla_command_if_span_unchanged(struct flotilla_command *command,
+                                        const struct flotilla_interval *interval,
+                                        uint64_t version) {
+    struct buf end = {0};
+    const struct router_interval keys = library_interval(interval, &end);
+    if (keys.end.len == 0)
+        command->problem = "a span that is guarded needs an end";
+    else
+        flotilla_command_if_unchanged(command, interval->start, library_bytes(keys.end), version);
+    buf_done(&end);
+}
+
 /* ---- operations ---- */
 
 static void add_op(struct flotilla_command *command, struct flotilla_bytes key, struct txn_op op) {

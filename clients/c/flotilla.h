@@ -306,12 +306,19 @@ enum flotilla_code flotilla_delete(struct flotilla *db, struct flotilla_bytes ke
 /* Checks all guards, then does all operations in their order, at one instant; or nothing. */
 enum flotilla_code flotilla_write(struct flotilla *db, const struct flotilla_command *command,
                                   const struct flotilla_write_options *options);
-/* Of a write or transaction of the last 24 hours. OK: done. ABORTED: no request with this id and
- * this anchor is done, and the id is used up there. UNKNOWN: nobody could tell within the time.
- * Give the anchor of the request's report: with another one ABORTED says nothing about it. An empty
- * anchor is that of a transaction. */
+/* Settles a write or transaction of the last 24 hours, by the id and the anchor of the last report.
+ * OK: done. ABORTED: not done, and the id is used up. UNKNOWN: nobody could tell within the time.
+ * Any other anchor may be the wrong key, so with that INVALID takes the place of ABORTED. */
 enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes request_id,
                                    struct flotilla_bytes anchor, uint32_t timeout_ms);
+/* The same at any later time, for the flotilla_write that had this id and this command. To settle a
+ * call with a lease or a hold, repeat that call. */
+enum flotilla_code flotilla_status_of_write(struct flotilla *db, struct flotilla_bytes request_id,
+                                            const struct flotilla_command *command,
+                                            uint32_t timeout_ms);
+/* The same for the transaction that had this id. */
+enum flotilla_code flotilla_status_of_txn(struct flotilla *db, struct flotilla_bytes request_id,
+                                          uint32_t timeout_ms);
 
 enum flotilla_outcome { FLOTILLA_OUTCOME_NONE, FLOTILLA_OUTCOME_DONE, FLOTILLA_OUTCOME_REFUSED };
 
@@ -379,6 +386,9 @@ void flotilla_command_if_version(struct flotilla_command *command, struct flotil
 /* Nothing was written in [start, end) after `version`. An empty end: to the key `start`. */
 void flotilla_command_if_unchanged(struct flotilla_command *command, struct flotilla_bytes start,
                                    struct flotilla_bytes end, uint64_t version);
+/* The same for an interval, such as a prefix or a tuple's span. It must have an end. */
+void flotilla_command_if_span_unchanged(struct flotilla_command *command,
+                                        const struct flotilla_interval *interval, uint64_t version);
 
 void flotilla_command_put(struct flotilla_command *command, struct flotilla_bytes key,
                           struct flotilla_bytes value);

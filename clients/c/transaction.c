@@ -214,15 +214,57 @@ enum flotilla_code flotilla_commit(struct flotilla_txn *txn) {
     }
 }
 
-enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes request_id,
-                                   struct flotilla_bytes anchor, uint32_t timeout_ms) {
+/* An anchor that is not derived from the request may be the wrong key, where even a request that
+ * has committed has left no record. */
+static enum flotilla_code ask_status(struct flotilla *db, struct router_txn_view asked,
+                                     bool is_derived, uint32_t timeout_ms) {
     struct arena arena = {0}; /* the arguments may be those of the last report */
     struct ending ending = {.db = db,
-                            .view = {.request_id = arena_copy(&arena, library_slice(request_id)),
-                                     .anchor = arena_copy(&arena, library_slice(anchor))}};
+                            .view = {.request_id = arena_copy(&arena, asked.request_id),
+                                     .anchor = arena_copy(&arena, asked.anchor)}};
     enum flotilla_code code = settle(&ending, now_us(db) + timeout_ms * UINT64_C(1000));
     arena_done(&arena);
+    if (code == FLOTILLA_ABORTED && !is_derived)
+        return library_report_invalid(db, "the request may have committed, though not at this "
+                                          "anchor; to settle it, call flotilla_status_of_write or "
+                                          "flotilla_status_of_txn");
+    if (code == FLOTILLA_ABORTED)
+        db->reports.last.text = "it has not committed under this user in the request-window (24 "
+                                "hours by default), and never will: its id is used up";
+    /* Else the next question would take it for derived. */
+    if (code != FLOTILLA_OK && !is_derived) db->reports.last.anchor = flotilla_text("");
     return code;
+}
+
+enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes request_id,
+                                   struct flotilla_bytes anchor, uint32_t timeout_ms) {
+    const struct flotilla_report *last = &db->reports.last;
+    const struct router_txn_view asked = {.request_id = library_slice(request_id),
+                                          .anchor = library_slice(anchor)};
+    bool is_derived = anchor.len > 0 && slice_equal(asked.anchor, library_slice(last->anchor)) &&
+                      slice_equal(asked.request_id, library_slice(last->request_id));
+    return ask_status(db, asked, is_derived, timeout_ms);
+}
+
+enum flotilla_code flotilla_status_of_write(struct flotilla *db, struct flotilla_bytes request_id,
+                                            const struct flotilla_command *command,
+                                            uint32_t timeout_ms) {
+    struct txn_command view;
+    const struct router_hold_ends *ends = NULL;
+    if (!library_command_view(db, command, &view, &ends)) return db->reports.code;
+    if (ends) return library_report_invalid(db, "only a repeat settles a write that ends holds");
+    view.request_id = library_slice(request_id);
+    if (!library_check_command(db, &view)) return db->reports.code;
+    const struct router_txn_view asked = {.request_id = library_slice(request_id),
+                                          .anchor = txn_command_anchor(&view)};
+    return ask_status(db, asked, true, timeout_ms);
+}
+
+enum flotilla_code flotilla_status_of_txn(struct flotilla *db, struct flotilla_bytes request_id,
+                                          uint32_t timeout_ms) {
+    const struct slice id = library_slice(request_id);
+    return ask_status(db, (struct router_txn_view){.request_id = id, .anchor = id}, true,
+                      timeout_ms);
 }
 
 static bool may_succeed_later(enum flotilla_code code) {

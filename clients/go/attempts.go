@@ -77,6 +77,9 @@ func (c *Client) writingUnnamed(ctx context.Context, steps []Step, options []Opt
 		a.require(given == nil || len(given) > 0, // a forgotten key must not pass for no key
 			"an idempotency key, a fingerprint, a scope or a request id cannot be empty")
 	}
+	for _, guard := range w.Guards {
+		a.require(guard.Condition != nil, noCondition)
+	}
 	a.ownsID = w.RequestId == nil && w.IdempotencyKey == nil
 	return a
 }

@@ -142,6 +142,10 @@ func TestReadsAndScans(t *testing.T) {
 	equal(t, must(db.Estimate(ctx, all)).Rows, uint64(3))
 	equal(t, must(db.SplitKeys(ctx, all, 8)), "[r/b r/c]")
 	equal(t, must(db.DeleteSpan(ctx, all)) <= 3, true) // fewer if a stall has cost an answer
+	must(db.DeleteSpan(ctx, flotilla.Prefix("\xff\xff")))
+	must(db.Put(ctx, "\xff\xff", nil))
+	must(db.DeleteToLastKey(ctx, "\xff\xfe"))
+	equal(t, must(db.Get(ctx, "\xff\xff")) == nil, true)
 	equal(t, keysOf(db.Scan(ctx, all, nil)), "[]")
 	equal(t, len(keysOf(db.At(first).Scan(ctx, all, nil))), 3)
 	equal(t, db.Ping(ctx), nil)
@@ -182,7 +186,12 @@ func TestOutcomesAreKept(t *testing.T) {
 
 	done := must(db.Put(ctx, "asked", nil, flotilla.RequestID("asked-1")))
 	equal(t, must(db.Outcome(ctx, "asked-1", "asked")), done.Version)
-	equal(t, must(db.Outcome(ctx, "asked-2", "asked")), 0)
+	fails(t, errorOf(db.Outcome(ctx, "asked-1", "another key")), flotilla.ErrInvalid)
+	asked := steps{flotilla.IfAbsent("another key"), flotilla.Put("asked", nil)}
+	equal(t, must(db.OutcomeOfWrite(ctx, "asked-1", asked)), done.Version)
+	equal(t, must(db.OutcomeOfWrite(ctx, "asked-2", asked)), 0)
+	equal(t, must(db.OutcomeOf(ctx, &flotilla.UnknownError{RequestID: "asked-2", Anchor: "asked"})), 0)
+	equal(t, must(db.OutcomeOfTransaction(ctx, "asked-3")), 0)
 	fails(t, errorOf(db.Put(ctx, "asked", nil, flotilla.RequestID("asked-2"))), flotilla.ErrRefused)
 }
 
@@ -226,6 +235,9 @@ func TestBadCallsChangeNothing(t *testing.T) {
 		errorOf(db.Confirm(ctx, 1, flotilla.Confirmation{KeepAmount: huge})),
 		errorOf(db.Confirm(ctx, 1, flotilla.Confirmation{Keep: []flotilla.Amount{{Key: "bad"}}})),
 		errorOf(db.Outcome(ctx, "bad", "")),
+		errorOf(db.OutcomeOf(ctx, &flotilla.UnknownError{RequestID: "bad"})),
+		errorOf(db.OutcomeOfWrite(ctx, "bad", steps{add[0], flotilla.ReleaseHold(1)})),
+		errorOf(db.Write(ctx, steps{flotilla.IfSpanUnchanged(flotilla.Span{Start: "bad"}, 1)})),
 		errorOf(db.GetInMode(ctx, "bad", 99)),
 		errorOf(db.Grant(ctx, 0)),
 		errorOf(db.Hold(ctx, flotilla.Reservation{Steps: add, TTL: -time.Hour})),
@@ -257,6 +269,8 @@ func TestBadCallsChangeNothing(t *testing.T) {
 		errorOf(db.Write(ctx, steps{flotilla.Add("bad", huge)})),
 		errorOf(db.Write(ctx, steps{flotilla.Put("bad", nil), flotilla.Guard{}})),
 		errorOf(db.DeleteSpan(ctx, flotilla.Prefix(""))),
+		errorOf(db.DeleteSpanDamagingLedgers(ctx, flotilla.Span{Start: "\xfe"})),
+		errorOf(db.DeleteToLastKey(ctx, "")),
 		errorOf(db.Confirm(ctx, 1, flotilla.Confirmation{Keep: []flotilla.Amount{}})),
 		errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
 			txn.Write(flotilla.Put("bad", nil), flotilla.IfExists("bad"))

@@ -109,12 +109,12 @@ func (e *ConflictError) Unwrap() error { return e.cause }
 
 // An UnknownError means that the write may have been applied, or may still be. Repeat the call with
 // its IdempotencyKey and Scope if it had them, and otherwise with its RequestID. Or ask
-// Client.Outcome. A ledger's call is settled only by a repeat, with the same id.
+// Client.OutcomeOf. A ledger's call is settled only by a repeat, with the same id.
 type UnknownError struct {
 	RequestID      string
 	IdempotencyKey string
 	Scope          string
-	Anchor         string // the key for Client.Outcome; empty if the outcome cannot be asked for
+	Anchor         string // where the outcome is kept; empty if that cannot be asked for
 	text           string
 	cause          error // only ever a context's error, so that this never matches ErrNotDone
 }

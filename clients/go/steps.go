@@ -146,6 +146,16 @@ func IfUnchanged(start, end string, since Version) Guard {
 	return Guard{Key: []byte(start), Condition: &kv.Guard_Unchanged{Unchanged: unchanged}}
 }
 
+const noCondition = "a guard has no condition; note that IfSpanUnchanged needs a span with an End"
+
+// IfSpanUnchanged is IfUnchanged for a span, such as a tuple's prefix. It must have an End.
+func IfSpanUnchanged(span Span, since Version) Guard {
+	if span.End == "" {
+		return Guard{Key: []byte(span.Start)}
+	}
+	return IfUnchanged(span.Start, span.End, since)
+}
+
 // ConfirmHold confirms a hold atomically with a write or a transaction. If the hold is not open,
 // that is refused with ReasonHoldEnded.
 func ConfirmHold(id HoldID) Step { return holdEnd{Id: int64(id)} }

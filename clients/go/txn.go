@@ -96,6 +96,9 @@ func (t *Txn) Savepoint(function func() error) error {
 // keys, so the transaction commits only if the guard still holds then. The refusal does not end the
 // run: the function must return it.
 func (t *Txn) Require(ctx context.Context, guard Guard) error {
+	if guard.Condition == nil {
+		return invalid(noCondition)
+	}
 	key := string(guard.Key)
 	row, err := t.Get(ctx, key)
 	if condition, ok := guard.Condition.(*kv.Guard_Unchanged); ok {

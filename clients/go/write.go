@@ -75,22 +75,46 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, o ...Option)
 }
 
 // DeleteSpan deletes the keys of a span, and returns their number. That is too low if an answer was
-// lost. It is not atomic, and keeps keys that are written meanwhile.
+// lost. It is not atomic, and keeps keys that are written meanwhile. The span needs an End, unless
+// it is a Prefix or Everything.
 func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ error) {
+	if err := checkDoomed(span); err != nil {
+		return 0, err
+	}
 	return c.deleteSpan(ctx, span, false)
+}
+
+// DeleteToLastKey is a DeleteSpan of every key from start on, whatever its prefix.
+func (c *Client) DeleteToLastKey(ctx context.Context, start string) (uint64, error) {
+	if start == "" {
+		return 0, invalid("the start is empty; to delete all keys, give DeleteSpan Everything()")
+	}
+	return c.deleteSpan(ctx, Span{Start: start}, false)
 }
 
 // DeleteSpanDamagingLedgers is a DeleteSpan that takes the rows of ledgers too, despite the
 // cluster's safeguards.
 func (c *Client) DeleteSpanDamagingLedgers(ctx context.Context, span Span) (uint64, error) {
+	if err := checkDoomed(span); err != nil {
+		return 0, err
+	}
 	return c.deleteSpan(ctx, span, true)
+}
+
+// checkDoomed refuses a span whose End may have been forgotten.
+func checkDoomed(span Span) error {
+	if span == (Span{}) {
+		return invalid("the span to delete has no limits; to delete all keys, give Everything()")
+	}
+	if span.End == "" && span != Everything() && span != Prefix(span.Start) {
+		return invalid("the span has no end, so it has every key from %q on, whatever its prefix; "+
+			"give a Prefix or an End, or else call DeleteToLastKey", span.Start)
+	}
+	return nil
 }
 
 func (c *Client) deleteSpan(ctx context.Context,
 	span Span, mayDamageLedgers bool) (deleted uint64, _ error) {
-	if span == (Span{}) {
-		return 0, invalid("the span to delete has no limits; to delete all keys, give Everything()")
-	}
 	request := &kv.DeleteSpanRequest{
 		Start:            []byte(span.Start),
 		End:              []byte(span.End),
@@ -118,17 +142,48 @@ func (c *Client) deleteSpan(ctx context.Context,
 	}
 }
 
-// Outcome settles a write or a transaction. It returns the version of its commit, or 0 if it has
+// OutcomeOf settles a write or a transaction. It returns the version of its commit, or 0 if it has
 // not committed, and then it never will: asking uses the request id up.
-//
-// An UnknownError has both arguments. The anchor of a write is the first key that it inserts, or
-// else that of its first operation. That of a transaction is its request id. With a wrong anchor,
-// the answer says nothing about the write.
+func (c *Client) OutcomeOf(ctx context.Context, unknown *UnknownError) (Version, error) {
+	if unknown == nil || unknown.Anchor == "" {
+		return 0, invalid("this call's outcome cannot be asked for; repeat the call")
+	}
+	return c.settle(ctx, unknown.RequestID, []byte(unknown.Anchor))
+}
+
+// OutcomeOfWrite is OutcomeOf for the Write that had this request id, and all these steps. To
+// settle a call with a lease or a hold, repeat that call.
+func (c *Client) OutcomeOfWrite(ctx context.Context,
+	requestID string, steps []Step) (Version, error) {
+	return c.settle(ctx, requestID, anchorOf(withSteps(&kv.WriteRequest{}, steps...)))
+}
+
+// OutcomeOfTransaction is OutcomeOf for the transaction that had this request id.
+func (c *Client) OutcomeOfTransaction(ctx context.Context, requestID string) (Version, error) {
+	return c.settle(ctx, requestID, []byte(requestID))
+}
+
+// Outcome returns the version of a commit whose outcome is kept at the key anchor. If it finds
+// none, the key may be the wrong one, so its error matches ErrInvalid; OutcomeOf settles that case.
 func (c *Client) Outcome(ctx context.Context, requestID, anchor string) (Version, error) {
+	version, err := askOutcome(c.writing(ctx, nil, RequestID(requestID)), []byte(anchor))
+	if err == nil && version == 0 {
+		return 0, invalid("the request may have committed, though not at %q; to settle it, call "+
+			"OutcomeOf, OutcomeOfWrite or OutcomeOfTransaction", anchor)
+	}
+	return version, err
+}
+
+// settle needs an anchor that is derived from the request.
+func (c *Client) settle(ctx context.Context, requestID string, anchor []byte) (Version, error) {
 	a := c.writing(ctx, nil, RequestID(requestID))
-	a.require(anchor != "", "without an anchor, the outcome cannot be asked for; repeat the call")
-	a.anchor = []byte(anchor)
-	request := &kv.OutcomeRequest{RequestId: a.write.RequestId, Anchor: a.anchor}
+	a.anchor = anchor
+	return askOutcome(a, anchor)
+}
+
+func askOutcome(a *attempts, anchor []byte) (Version, error) {
+	a.require(len(anchor) > 0, "without an anchor, the outcome cannot be asked for; repeat the call")
+	request := &kv.OutcomeRequest{RequestId: a.write.RequestId, Anchor: anchor}
 	return race(a, func(ctx context.Context, l *link, limit time.Duration) (Version, *failure) {
 		answer := &kv.Outcome{}
 		f := l.call(ctx, keyValue+"Status", request, answer, limit)
@@ -181,7 +236,7 @@ func (c *Client) lookUp(ctx context.Context, request *kv.LookUpRequest) (*Writte
 	return &first, nil
 }
 
-// anchorOf returns the key at which the cluster keeps the outcome of a write; see Client.Outcome.
+// anchorOf returns the key at which the cluster keeps the outcome of a write.
 // It returns nil for a write that ends holds, since their steps decide its anchor.
 func anchorOf(write *kv.WriteRequest) []byte {
 	if len(write.HoldEnds) > 0 {

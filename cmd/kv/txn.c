@@ -5,7 +5,6 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include "base/config/config_text.h"
@@ -31,7 +30,7 @@ struct txn_options {
     char *idempotency_key, *scope, *fingerprint;
     uint64_t timeout_ms, deadline_ms;
     struct key_form form;
-    bool snapshot_isolation, read_only, same_steps, may_damage_ledgers;
+    bool snapshot_isolation, read_only, same_steps, may_damage_ledgers, settle;
 };
 
 #define OPTION(...) OPTION_OF(struct txn_options, __VA_ARGS__)
@@ -55,9 +54,13 @@ static const struct config_option txn_option_table[] = {
            .flag_only = true),
     OPTION("fingerprint", CONFIG_TEXT, fingerprint, "", "", 0, 0, KV_FINGERPRINT_HELP),
     OPTION("same-steps", CONFIG_BOOL, same_steps, "false", "", 0, 0, KV_SAME_STEPS_HELP),
+    OPTION("settle", CONFIG_BOOL, settle, "false", "", 0, 0,
+           "run nothing, but settle the transaction of --request-id: it is committed, or never "
+           "will be. To settle a write, repeat it",
+           .flag_only = true),
     OPTION("status", CONFIG_TEXT, status, "", "", 0, 0,
-           "run nothing, but resolve the outcome of --request-id; the value is the write's "
-           "anchor key, or for a transaction the id again"),
+           "run nothing, but look for a commit of --request-id at this anchor key; without one "
+           "there, exit with 2"),
     KV_PRIORITY(struct txn_options),
     OPTION("may-damage-ledgers", CONFIG_BOOL, may_damage_ledgers, "false", "", 0, 0,
            KV_CONSENT_HELP, .flag_only = true),
@@ -93,8 +96,8 @@ static const struct config_table txn_table = {
         "committed (a conflict, a refusal or no commit), 2 usage error, 3 not committed in time, 4 "
         "outcome unknown (the message says how to find out), 5 permission denied.",
     .examples = "  printf 'get limit\\nadd used 5\\ncommit\\n' | flotilla txn\n"
-                "  flotilla txn --request-id order-4711 --status order-4711\n"
-                "  flotilla txn --hex --request-id-hex 027500ff --status 027500ff\n",
+                "  flotilla txn --request-id order-4711 --settle\n"
+                "  flotilla txn --request-id-hex 027500ff --settle\n",
     TABLE_OPTIONS(txn_option_table),
 };
 
@@ -141,8 +144,12 @@ static int say_unknown(const struct shell *shell) {
                "it with flotilla txn ",
                report->text);
     append_id_flag(&text, slice_make(report->request_id.data, report->request_id.len));
-    buf_printf(&text, " --hex --status ");
-    kv_append_word(&text, slice_make(report->anchor.data, report->anchor.len), true);
+    if (shell->anchor.len > 0) {
+        buf_printf(&text, " --hex --status ");
+        kv_append_word(&text, slice_from_buf(&shell->anchor), true);
+    } else {
+        buf_printf(&text, " --settle");
+    }
     common_complain("txn", &text);
     buf_done(&text);
     return CMD_UNKNOWN;
@@ -488,41 +495,60 @@ static bool has_escape(const char *text) {
  * id that was meant. Returns why the flags may name another request than that, or NULL. */
 static const char *likely_slip(const struct txn_options *options) {
     const bool is_decoded = options->form.hex || options->form.tuple || options->form.escaped;
-    if (options->form.hex && strcasecmp(options->request_id, options->status) == 0)
-        return "--hex decodes --status, but not --request-id; give the id with --request-id-hex";
-    if (!options->form.hex && strcasecmp(options->request_id_hex, options->status) == 0)
-        return "--status is decoded only with --hex; add that flag";
-    if (options->form.tuple && strcmp(options->request_id, options->status) == 0)
-        return "--tuple decodes --status, but not --request-id; give the id with --request-id-hex";
-    if (has_escape(options->request_id))
-        return "escapes in --request-id are not decoded; give the id with --request-id-hex";
-    if (!is_decoded && has_escape(options->status))
-        return "escapes in --status are not decoded; give it in hexadecimal, with --hex";
+    if (is_decoded && options->request_id[0])
+        return "--hex, --tuple and --escaped do not decode --request-id";
+    if (has_escape(options->request_id)) return "escapes in --request-id are not decoded";
     return NULL;
+}
+
+static int settle_transaction(struct shell *shell) {
+    const struct slice id = slice_from_buf(&shell->request_id);
+    enum flotilla_code code =
+        flotilla_status_of_txn(shell->db, bytes_of(id), (uint32_t)shell->options->timeout_ms);
+    if (code != FLOTILLA_ABORTED) return say_outcome(shell, code);
+    const char *slip = likely_slip(shell->options);
+    if (!slip) {
+        buf_printf(&shell->error,
+                   "no transaction of this user has committed under this id in the request-window "
+                   "(24 hours by default), and none will: the id is used up");
+        return CMD_FAILED;
+    }
+    buf_printf(&shell->error,
+               "your transaction may be committed, since these flags seem to name another: %s. "
+               "Give the id with --request-id-hex. If you did mean it as it is, ask with --settle "
+               "--request-id-hex ",
+               slip);
+    kv_append_word(&shell->error, id, true);
+    return CMD_USAGE;
+}
+
+/* A bare anchor may be the wrong key, so this never answers "not committed". */
+static int find_commit(struct shell *shell) {
+    const struct slice id = slice_from_buf(&shell->request_id);
+    enum flotilla_code code =
+        flotilla_status(shell->db, bytes_of(id), bytes_of(slice_from_buf(&shell->anchor)),
+                        (uint32_t)shell->options->timeout_ms);
+    /* The refusal of a malformed question names its id, unlike that of a bare anchor. */
+    if (code != FLOTILLA_INVALID || flotilla_last(shell->db)->request_id.len > 0)
+        return say_outcome(shell, code);
+    buf_printf(&shell->error,
+               "the request may be committed, though not at the key of --status. To settle a "
+               "write, repeat it with its request id. For a transaction, ask with --settle ");
+    append_id_flag(&shell->error, id);
+    return CMD_USAGE;
 }
 
 static int run_status(struct shell *shell) {
     const struct txn_options *options = shell->options;
     if (options->idempotency_key[0] || options->scope[0])
-        return refuse(shell, "--status knows no idempotency keys; run the transaction again");
+        return refuse(shell,
+                      "--settle and --status know no idempotency keys; run the transaction again");
+    if (shell->request_id.len == 0) return refuse(shell, "give the --request-id to ask about");
     if (kv_probe_router("txn", options->router) != CMD_OK) {
         common_complain_text("txn", "the outcome is still unknown: check --router, and ask again");
         return CMD_UNKNOWN; /* CMD_UNAVAILABLE would say "not committed" */
     }
-    enum flotilla_code code =
-        flotilla_status(shell->db, bytes_of(slice_from_buf(&shell->request_id)),
-                        bytes_of(slice_from_buf(&shell->anchor)), (uint32_t)options->timeout_ms);
-    const char *slip = likely_slip(options);
-    if (!slip || (code != FLOTILLA_ABORTED && code != FLOTILLA_REFUSED))
-        return say_outcome(shell, code);
-    buf_printf(&shell->error,
-               "your request may be committed, since these flags seem to name another: %s. If you "
-               "did mean them as they are, ask with --hex --request-id-hex ",
-               slip);
-    kv_append_word(&shell->error, slice_from_buf(&shell->request_id), true);
-    buf_printf(&shell->error, " --status ");
-    kv_append_word(&shell->error, slice_from_buf(&shell->anchor), true);
-    return CMD_USAGE;
+    return options->settle ? settle_transaction(shell) : find_commit(shell);
 }
 
 /* ---- the command ---- */
@@ -551,7 +577,8 @@ static int run(struct shell *shell, const struct command_args *args) {
         !key_form_read(given->form, "txn", "the key of --scope", given->scope, &shell->scope) ||
         !key_form_read(given->form, "txn", "the key of --status", given->status, &shell->anchor))
         return CMD_USAGE;
-    return given->status[0] ? run_status(shell) : run_transaction(shell);
+    if (given->settle && given->status[0]) return refuse(shell, "give either --settle or --status");
+    return given->settle || given->status[0] ? run_status(shell) : run_transaction(shell);
 }
 
 /* Under a given id or key, a run that was not served says nothing about earlier ones. */

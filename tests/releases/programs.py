@@ -20,6 +20,13 @@ import cluster  # noqa: E402
 
 RUNNERS = {".py": sys.executable, ".mjs": "node"}
 VARYING = re.compile(r"\b[0-9a-f]{16}\b|-?\d{10,}")  # versions, ids, and names of holds
+# Calls that could give a wrong result and are now refused, each with the changelog's upgrade step.
+# The program must then print what it did before.
+UPGRADE_STEPS = {
+    # A bare anchor never says "not committed".
+    "3931f12e/programs/results.py": ('"py-never", "n"', '"py-never", steps=[add("n", 1)]'),
+    "3931f12e/programs/results.mjs": ('{ key: "n" }', '{ steps: [add("n", 1)] }'),
+}
 
 
 def of_release(release):
@@ -29,6 +36,14 @@ def of_release(release):
 
 def record_of(program):
     return program.with_name(f"{program.name}.txt")
+
+
+def upgraded(program, home):
+    """A copy of it there."""
+    copy, text = home / program.name, program.read_text()
+    step = UPGRADE_STEPS.get("/".join(program.parts[-3:]))
+    copy.write_text(text.replace(*step) if step else text)
+    return copy
 
 
 def run(*command, **options):
@@ -59,7 +74,7 @@ def packages_of(tree):
                        "PYTHONPATH": ""}
         code, _, error = cluster.run(["delete-span", "a", "z", "--router", c.router_address])
         assert code == 0, error
-        return VARYING.sub("N", run(RUNNERS[program.suffix], shutil.copy(program, home),
+        return VARYING.sub("N", run(RUNNERS[program.suffix], upgraded(program, home),
                                     env=environment))
 
     with cluster.Cluster(nodes=1, ranges=1, secure=False) as c:

@@ -15,7 +15,7 @@ import { Leaders } from "./leaders";
 import { Lease, withLock, writeWithLease, type Lock } from "./leases";
 import { Ledger } from "./ledger/ledger";
 import {
-  askOutcome, keyOutcomeOf, lookUp, toQuestion, type KeyOutcome, type Outcome,
+  askOutcome, keyOutcomeOf, lookUp, toQuestion, type KeyOutcome, type Outcome, type OutcomeOptions,
 } from "./outcome";
 import * as questions from "./questions";
 import { getAll, rowOf, Scan, toKeys, toScanSpan, type ScanOptions } from "./reads";
@@ -307,7 +307,7 @@ export class Client {
    * keys that are written after it has begun. `timeoutMs` applies to each of its calls.
    */
   async deleteSpan(span: Span, options: DeleteSpanOptions = {}): Promise<number> {
-    checkOptions(options, "everything", "mayDamageLedgers", ...CALL_OPTIONS);
+    checkOptions(options, "everything", "toLastKey", "mayDamageLedgers", ...CALL_OPTIONS);
     return deleteSpan(this.session, span, options).catch(withReason(options.signal));
   }
 
@@ -324,14 +324,16 @@ export class Client {
   }
 
   /**
-   * Settles an Unknown, or a request id whose anchor is `key`. If nothing has committed, the id is
-   * used up, so ask only when you have stopped retrying. Throws Unknown if it gets no answer.
+   * Settles an Unknown, or a request id with its `steps` or `transaction`. Without those it finds a
+   * commit, and otherwise throws Invalid. If nothing has committed, the id is used up, so ask only
+   * when you have stopped retrying. Throws Unknown if it gets no answer. To settle a call with a
+   * lease or a hold, repeat that call.
    */
   async outcome(
-    request: Unknown | Data, options: CallOptions & { key?: Data } = {},
+    request: Unknown | Data, options: CallOptions & OutcomeOptions = {},
   ): Promise<Outcome> {
-    checkOptions(options, "key", ...CALL_OPTIONS);
-    const question = toQuestion(request, options.key);
+    checkOptions(options, "steps", "transaction", "key", ...CALL_OPTIONS);
+    const question = toQuestion(request, options);
     return askOutcome(this.session, question, this.session.reading(options))
       .catch(withReason(options.signal));
   }

@@ -1,7 +1,7 @@
 // Deleting all keys of a span, a portion at a time.
-import { Invalid, NotDone, Unknown } from "./errors";
+import { Invalid, NotDone, quoted, Unknown } from "./errors";
 import type { Session } from "./session";
-import { BEHIND_ALL_TUPLES, toSpan, type CallOptions, type Span } from "./values";
+import { BEHIND_ALL_TUPLES, isInterval, toSpan, type CallOptions, type Span } from "./values";
 import { KEY_VALUE } from "./wire";
 import type { ConsentOptions } from "./writes";
 
@@ -11,9 +11,13 @@ const DELETE_BRIEFLY = { ...KEY_VALUE.DeleteSpan, headers: { "flotilla-brief": "
 export interface DeleteSpanOptions extends CallOptions, ConsentOptions {
   /** Allows the span "" or the prefix of the empty tuple, which have every key. */
   everything?: boolean;
+  /** Allows a span with a start and no end, which reaches to the last key. */
+  toLastKey?: boolean;
 }
 
-function toDoomedSpan(span: Span, everything = false): { start: Buffer; end: Buffer } {
+function toDoomedSpan(
+  span: Span, { everything, toLastKey }: DeleteSpanOptions,
+): { start: Buffer; end: Buffer } {
   const { start, end } = toSpan(span);
   for (const name of ["start", "end"] as const) {
     if (typeof span === "object" && name in span && (span as never)[name] == null) {
@@ -26,6 +30,10 @@ function toDoomedSpan(span: Span, everything = false): { start: Buffer; end: Buf
       ? 'with everything, the span must be ""'
       : "this span has every key; to delete them all, give { everything: true }");
   }
+  if (isEndless && isInterval(span) && !everything && !toLastKey) {
+    throw new Invalid(`the span has no end, so it has every key from ${quoted(start)} on, whatever `
+      + "its prefix; give a prefix or an end, or else { toLastKey: true }");
+  }
   if (end.length > 0 && start.compare(end) > 0) {
     throw new Invalid("the span to delete ends before its start; swap start and end");
   }
@@ -35,7 +43,7 @@ function toDoomedSpan(span: Span, everything = false): { start: Buffer; end: Buf
 export async function deleteSpan(
   session: Session, span: Span, options: DeleteSpanOptions,
 ): Promise<number> {
-  const { start, end } = toDoomedSpan(span, options.everything);
+  const { start, end } = toDoomedSpan(span, options);
   const request = {
     start, end, toLastKey: end.length === 0, asOf: "0",
     ...options.mayDamageLedgers && { mayDamageLedgers: true }, // an older server refuses even false

@@ -30,7 +30,7 @@ export type {
   Transfer, TransferKind,
 } from "./ledger/results";
 export type { TrialBalance } from "./ledger/totals";
-export type { KeyOutcome, Outcome } from "./outcome";
+export type { KeyOutcome, Outcome, OutcomeOptions } from "./outcome";
 export type { CountOptions, Estimate } from "./questions";
 export type { Scan, ScanOptions } from "./reads";
 export type { Committed, TransactOptions } from "./runs";

@@ -1,13 +1,13 @@
 // Asking what became of a write or a transaction.
-import { Denied, Invalid, Unavailable, Unknown, type Reason } from "./errors";
+import { Denied, Invalid, quoted, Unavailable, Unknown, type Reason } from "./errors";
 import { withJson } from "./json";
 import { Code, Failure } from "./link";
 import type { Attempts, Session } from "./session";
 import { toBytes, toRequestId, type Data } from "./values";
 import { KEY_VALUE, promised, type WriteResponse } from "./wire";
-import { refused } from "./writes";
+import { anchorOf, refused, toSteps, type Step } from "./writes";
 
-/** One that has not committed never will. That speaks only for a request with this anchor. */
+/** One that has not committed never will. The cluster keeps that outcome at `anchor`. */
 export type Outcome =
   | { committed: true; version: bigint; anchor: Buffer }
   | { committed: false; version: 0n; anchor: Buffer };
@@ -17,25 +17,43 @@ export type KeyOutcome =
   | { done: true; version: bigint; result: Buffer }
   | { done: false; reason: Reason; message: string };
 
-interface Question {
-  requestId: Buffer;
-  anchor?: Buffer;
+/** With a request id, give one of these. */
+export interface OutcomeOptions {
+  /** All steps of the write. */
+  steps?: readonly Step[];
+  /** The id is that of a transaction. */
+  transaction?: boolean;
+  /** The request's anchor. It can only find a commit. */
+  key?: Data;
 }
 
-export function toQuestion(request: Data | Unknown, key: Data | undefined): Question {
-  if (!(request instanceof Unknown)) {
-    const anchor = key === undefined ? undefined : toBytes(key);
-    if (anchor?.length === 0) throw new Invalid("the key is empty; give the write's anchor");
-    return { requestId: toRequestId(toBytes(request)), anchor };
+interface Question {
+  requestId: Buffer;
+  anchor: Buffer;
+  /** From the request. Any other anchor may be wrong, and then even a commit is not found. */
+  isDerived: boolean;
+}
+
+export function toQuestion(
+  request: Data | Unknown, { steps, transaction, key }: OutcomeOptions,
+): Question {
+  const given = [request instanceof Unknown, steps !== undefined, transaction, key !== undefined];
+  if (given.filter(Boolean).length > 1) {
+    throw new Invalid("give only one of an Unknown, steps, transaction and key");
   }
-  if (key !== undefined) throw new Invalid("an Unknown knows its key; leave that option out");
+  if (!(request instanceof Unknown)) {
+    const requestId = toRequestId(toBytes(request));
+    const anchor = steps === undefined ? toBytes(key ?? requestId) : anchorOf(toSteps(steps));
+    if (!anchor?.length) throw new Invalid("a key cannot be empty, and a write has a step or more");
+    return { requestId, anchor, isDerived: steps !== undefined || Boolean(transaction) };
+  }
   if (request.idempotencyKey) {
     throw new Invalid("to learn the outcome under an idempotencyKey, repeat the call with it");
   }
   if (!request.requestId || !request.anchor) {
     throw new Invalid("this call's outcome cannot be asked for; repeat the call");
   }
-  return { requestId: request.requestId, anchor: request.anchor };
+  return { requestId: request.requestId, anchor: request.anchor, isDerived: true };
 }
 
 export async function lookUp(
@@ -60,11 +78,10 @@ export function keyOutcomeOf(answer: WriteResponse): KeyOutcome {
 }
 
 export async function askOutcome(
-  session: Session, { requestId, anchor }: Question, attempts: Attempts,
+  session: Session, { requestId, anchor, isDerived }: Question, attempts: Attempts,
 ): Promise<Outcome> {
-  const key = anchor ?? requestId;
   const answer = await session.retry(attempts, async (link, race) => {
-    const question = { requestId, anchor: key };
+    const question = { requestId, anchor };
     const told = await link.call(KEY_VALUE.Status, question, attempts.limitMs(), race);
     if (["COMMITTED", "ABORTED", "REFUSED"].includes(told.state)) return told;
     if (told.state === "INVALID") throw new Invalid(told.text);
@@ -74,12 +91,13 @@ export async function askOutcome(
     // A NotDone could pass for the answer.
     if (!(error instanceof Unavailable) && !attempts.signal?.aborted) throw error;
     const text = `the outcome is still unknown; ask again: ${(error as Error).message}`;
-    throw Object.assign(new Unknown(text, requestId, undefined, anchor), { cause: error });
+    const again = new Unknown(text, requestId, undefined, isDerived ? anchor : undefined);
+    throw Object.assign(again, { cause: error });
   });
   if (answer.state === "COMMITTED") {
-    return withJson({ committed: true, version: BigInt(answer.version), anchor: key });
+    return withJson({ committed: true, version: BigInt(answer.version), anchor });
   }
-  if (anchor) return withJson({ committed: false, version: 0n, anchor });
-  throw new Invalid("no transaction has committed under this request id, but a write may have; "
-    + "give { key }: the write's anchor, or for a transaction the request id again");
+  if (isDerived) return withJson({ committed: false, version: 0n, anchor });
+  throw new Invalid(`nothing has committed at ${quoted(anchor)}, but a write may have elsewhere; `
+    + "to settle it, give all { steps } of the write, or { transaction: true }");
 }

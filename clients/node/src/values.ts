@@ -30,8 +30,8 @@ const FLAGS = new Set([
   "dryRun", "escrow", "everything", "forced", "forUpdate", "giveBackIfExists",
   "giveBackIgnoresBounds", "importing", "journal", "keepAlive", "keepOpen", "keysOnly",
   "lock", "mayDamageLedgers", "mayExceed", "mustExist", "newestFirst", "ordered", "previousValues",
-  "readOnly", "release", "reverse", "sameSteps", "snapshot", "spread", "wide", "withPending",
-  "withTransfers",
+  "readOnly", "release", "reverse", "sameSteps", "snapshot", "spread", "toLastKey", "transaction",
+  "wide", "withPending", "withTransfers",
 ]);
 const FLAG_VALUES = new Set<unknown>([true, false, 0, 1, undefined, null]);
 const YES = /^(1|t|true|y|yes|on|enabled?)$/i;
@@ -273,7 +273,8 @@ function isClear(flag: unknown): boolean {
 }
 
 function checkOption(name: string, value: unknown): void {
-  if (FLAGS.has(name) && !FLAG_VALUES.has(value) && (name === "everything" || !isClear(value))) {
+  const isStrict = name === "everything" || name === "toLastKey";
+  if (FLAGS.has(name) && !FLAG_VALUES.has(value) && (isStrict || !isClear(value))) {
     throw new TypeError(`${name} is true or false, not ${described(value)}`);
   }
   if (name !== "signal" || value === undefined || value === null) return;
@@ -315,7 +316,7 @@ export function checkCount(name: string, given: IArguments, count: number, advic
 }
 
 /** An instance of a class needs a bound, or it would mean every key. */
-function isInterval(span: Span): span is Exclude<Span, Data> {
+export function isInterval(span: Span): span is Exclude<Span, Data> {
   if (!isRecord(span)) return false;
   const prototype: unknown = Object.getPrototypeOf(span);
   return !prototype || !Object.getPrototypeOf(prototype) || "start" in span || "end" in span;

@@ -3,8 +3,8 @@
 import { Invalid, quoted, Refused, type Once, type Reason } from "./errors";
 import { withJson } from "./json";
 import {
-  checkCount, checkOptions, isBytes, toBytes, toIdempotencyKey, toInt128, toInt64, toRequestId,
-  toScope, toTtlMs, toVersion, type Data, type Written,
+  checkCount, checkOptions, isBytes, isInterval, toBytes, toIdempotencyKey, toInt128, toInt64,
+  toRequestId, toScope, toSpan, toTtlMs, toVersion, type Data, type Written,
 } from "./values";
 import type { Guard, Operation, Outcome, PipeCall, WriteResponse } from "./wire";
 
@@ -188,9 +188,20 @@ export function ifVersion(key: Data, version: bigint): Step {
   return { guard: { key: toBytes(key), version: toVersion(version) } };
 }
 
-/** Requires that nothing was written after a version: to the key, or from it up to `end`. */
-export function ifUnchanged(key: Data, since: bigint, end: Data = ""): Step {
+/**
+ * Requires that nothing was written after a version: to the key, from it up to `end`, or anywhere
+ * in a span, such as a tuple's prefix.
+ */
+export function ifUnchanged(
+  key: Data | { start: Data; end: Data }, since: bigint, end: Data = "",
+): Step {
   checkCount("ifUnchanged", arguments, 3);
+  if (isInterval(key)) {
+    const span = toSpan(key);
+    if (toBytes(end).length > 0) throw new Invalid("give either a span, or a key and an end");
+    if (span.end.length === 0) throw new Invalid("a span that is guarded needs an end");
+    return ifUnchanged(span.start, since, span.end);
+  }
   const unchanged = { version: toVersion(since), end: toBytes(end) };
   return { guard: { key: toBytes(key), unchanged } };
 }

@@ -277,22 +277,27 @@ class AsyncClient:
 
     async def delete_span(self, prefix: Data | None = None, *, start: Data | None = None,
                           end: Data | None = None, everything: bool = False,
-                          may_damage_ledgers: bool = False, timeout: float | None = None) -> int:
+                          to_last_key: bool = False, may_damage_ledgers: bool = False,
+                          timeout: float | None = None) -> int:
         """Deletes the keys with a prefix, or from `start` up to but not including `end`, and
         returns their number. That is too low if an answer was lost. It is not atomic, and keeps
-        keys that are written meanwhile. `timeout` applies to each of its requests."""
-        request = errands.span_to_delete(prefix, start, end, everything)
+        keys that are written meanwhile. `timeout` applies to each of its requests.
+
+        A `start` without an end needs `to_last_key`, and all keys need `everything`."""
+        request = errands.span_to_delete(prefix, start, end, everything, to_last_key)
         request.may_damage_ledgers = to_flag(may_damage_ledgers)
         return await errands.delete_span(self._session, request, timeout)
 
     async def outcome(self, request_id: Data | Unknown, key: Data | None = None, *,
+                      steps: Iterable[writes.Step] | None = None, transaction: bool = False,
                       timeout: float | None = None) -> Outcome:
         """Settles a write or a transaction: it has committed, or from now on it never will.
 
-        Give its Unknown. Or give its request id and its anchor as `key`: the first key that a write
-        inserts, or else that of its first operation; the request id of a transaction. Without a
-        key, it raises Invalid unless a transaction has committed."""
-        return await errands.outcome(self._session, errands.question_of(request_id, key), timeout)
+        Give its Unknown. Or give its request id, with all `steps` of the write, or with
+        `transaction=True`. With only the id, or with its anchor as `key`, this finds a commit, and
+        otherwise raises Invalid. To settle a call with a lease or a hold, repeat that call."""
+        request, is_derived = errands.question_of(request_id, key, steps, transaction)
+        return await errands.outcome(self._session, request, is_derived, timeout)
 
     async def look_up(self, idempotency_key: Data, *, scope: Data | None = None,
                       owner: str | None = None, timeout: float | None = None) -> KeyOutcome | None:

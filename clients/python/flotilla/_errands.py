@@ -2,14 +2,16 @@
 
 import os
 import time
+from collections.abc import Iterable
 
 from ._errors import Invalid, NotDone, Unknown, quoted
 from ._link import KEY_VALUE, Code, Link
 from ._server import Server
 from ._session import Session
-from ._values import (Data, KeyOutcome, Outcome, to_bytes, to_idempotency_key, to_request_id,
-                      to_scope, to_span)
-from ._writes import reason_of
+from ._spans import anchor_of
+from ._values import (Data, KeyOutcome, Outcome, to_bytes, to_flag, to_idempotency_key,
+                      to_request_id, to_scope, to_span)
+from ._writes import Step, reason_of, write_request
 from .v1 import kv_pb2 as kv
 
 # A server that worked until the deadline would always look overdue.
@@ -17,15 +19,19 @@ BRIEF = (("flotilla-brief", "1"),)
 
 
 def span_to_delete(prefix: Data | None, start: Data | None, end: Data | None,
-                   everything: bool) -> kv.DeleteSpanRequest:
+                   everything: bool, to_last_key: bool) -> kv.DeleteSpanRequest:
     first, last = to_span(prefix, start, end)
-    if not isinstance(everything, bool):
-        raise TypeError(f"everything is True or False, not {type(everything).__name__}")
+    for name, consent in ("everything", everything), ("to_last_key", to_last_key):
+        if not isinstance(consent, bool):
+            raise TypeError(f"{name} is True or False, not {type(consent).__name__}")
     if everything and (prefix, start, end) != (None, None, None):
         raise Invalid("give either everything=True, or the keys to delete")
     if not (first or last or everything):
         raise Invalid("give a prefix, a start or an end that is not empty; to delete all keys, "
                       "give everything=True")
+    if start is not None and not last and not to_last_key:
+        raise Invalid(f"the span has no end, so it has every key from {quoted(first)} on, whatever "
+                      "its prefix; give a prefix or an end, or else to_last_key=True")
     if last and first > last:
         raise Invalid("the span to delete ends before its start; swap start and end")
     return kv.DeleteSpanRequest(start=first, end=last, to_last_key=not last)
@@ -49,23 +55,33 @@ async def delete_span(session: Session, request: kv.DeleteSpanRequest,
         request.start, request.as_of = answer.resume, answer.as_of
 
 
-def question_of(asked: Data | Unknown, key: Data | None) -> kv.OutcomeRequest:
+def question_of(asked: Data | Unknown, key: Data | None, steps: Iterable[Step] | None,
+                transaction: bool) -> tuple[kv.OutcomeRequest, bool]:
+    """And whether its anchor is derived from the request. Any other may be the wrong key, where
+    even a request that has committed has left no record."""
+    transaction = to_flag(transaction)
+    if sum((isinstance(asked, Unknown), key is not None, steps is not None, transaction)) > 1:
+        raise Invalid("give only one of an Unknown, a key, steps and transaction=True")
     if isinstance(asked, Unknown):
-        if key is not None:
-            raise Invalid("an Unknown knows its own key, so give none")
         if asked.idempotency_key:
             raise Invalid("repeat the call with its idempotency_key, which gets the first outcome")
         if not asked.request_id or not asked.anchor:
             raise Invalid("only the outcome of a plain write or a transaction can be asked for; "
                           "repeat the call, with its request_id if it has one")
-        return kv.OutcomeRequest(request_id=asked.request_id, anchor=asked.anchor)
-    anchor = None if key is None else to_bytes(key)
-    if anchor == b"":
-        raise Invalid("a key cannot be empty")
-    return kv.OutcomeRequest(request_id=to_request_id(to_bytes(asked)), anchor=anchor)
+        return kv.OutcomeRequest(request_id=asked.request_id, anchor=asked.anchor), True
+    request_id = to_request_id(to_bytes(asked))
+    if steps is not None:
+        anchor = anchor_of(write_request(steps, request_id))
+    else:
+        anchor = request_id if key is None else to_bytes(key)
+    if not anchor:
+        raise Invalid("a key cannot be empty, and a write has at least one step")
+    return (kv.OutcomeRequest(request_id=request_id, anchor=anchor),
+            steps is not None or transaction)
 
 
-async def outcome(session: Session, request: kv.OutcomeRequest, timeout: float | None) -> Outcome:
+async def outcome(session: Session, request: kv.OutcomeRequest, is_derived: bool,
+                  timeout: float | None) -> Outcome:
     attempts = session.writing(timeout)  # the question uses the id up
 
     async def ask(_: Server, link: Link) -> kv.Outcome:
@@ -77,21 +93,19 @@ async def outcome(session: Session, request: kv.OutcomeRequest, timeout: float |
                 kv.Outcome.INVALID: Code.INVALID_ARGUMENT}.get(answer.state, Code.UNKNOWN)
         raise link.failure(code, answer.text)
 
-    anchor = request.anchor or request.request_id
     try:
         answer = await session.retry(attempts, ask)
     except Unknown as error:
         again = Unknown(f"the outcome is still unknown; ask again: {error.__context__}",
                         request.request_id)
-        again.anchor = request.anchor or None
+        again.anchor = request.anchor if is_derived else None
         raise again from None
     if answer.state == kv.Outcome.COMMITTED:
-        return Outcome(True, answer.version, anchor)
-    if not request.anchor:
-        raise Invalid(f"no transaction has committed under {quoted(anchor)}, but a write may have. "
-                      "Give the key: of a write, the first that it inserts, or else its first; of "
-                      "a transaction, its request id")
-    return Outcome(False, 0, anchor)
+        return Outcome(True, answer.version, request.anchor)
+    if not is_derived:
+        raise Invalid(f"the request may have committed, though not at {quoted(request.anchor)}. To "
+                      "settle it, give all steps of the write as steps=, or transaction=True")
+    return Outcome(False, 0, request.anchor)
 
 
 async def look_up(session: Session, key: Data, timeout: float | None,

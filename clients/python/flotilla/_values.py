@@ -165,8 +165,8 @@ class KeyedCommitted(Committed[T]):
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Outcome:
-    """What became of a request id. If it has not `committed` at `version`, no request whose outcome
-    is kept at the key `anchor` ever will. That says nothing about a write with another anchor."""
+    """What became of a request id. If it has not `committed` at `version`, it never will. The
+    cluster keeps that outcome at the key `anchor`."""
 
     committed: bool
     version: int

@@ -198,6 +198,34 @@ Test(calls, what_a_call_hands_out_may_be_passed_to_the_next) {
     cr_assert_eq(flotilla_last(db)->version, version);
 }
 
+Test(calls, only_a_derived_anchor_says_not_committed) {
+    const struct flotilla_write_options options = {sizeof(options), .request_id = T("settle/sum")};
+    struct flotilla_command *command = flotilla_command_new();
+    flotilla_command_add(command, T("settle/sum"), 1, NULL);
+    flotilla_command_insert(command, T("settle/order"), T(""));
+    OK(flotilla_write(db, command, &options));
+    EXPECT(flotilla_status(db, options.request_id, T("settle/sum"), 30000), FLOTILLA_INVALID);
+    EXPECT(flotilla_status(db, options.request_id, T(""), 30000), FLOTILLA_INVALID);
+    OK(flotilla_status_of_write(db, options.request_id, command, 30000));
+    EXPECT(flotilla_status_of_write(db, T("never"), command, 30000), FLOTILLA_ABORTED);
+    EXPECT(flotilla_status_of_txn(db, T("settle/never"), 30000), FLOTILLA_ABORTED);
+    EXPECT(flotilla_write(db, command, NULL), FLOTILLA_REFUSED);
+    EXPECT(flotilla_status(db, flotilla_last(db)->request_id, flotilla_last(db)->anchor, 30000),
+           FLOTILLA_ABORTED);
+    flotilla_command_free(command);
+}
+
+Test(calls, a_guard_on_a_prefix_sees_all_its_keys) {
+    const struct flotilla_interval prefix = {T("guarded/"), .prefix = true}, endless = {T("z")};
+    const uint64_t version = put("guarded/1", "");
+    struct flotilla_command *command = flotilla_command_new();
+    flotilla_command_if_span_unchanged(command, &prefix, version - 1);
+    EXPECT(flotilla_write(db, command, NULL), FLOTILLA_REFUSED);
+    flotilla_command_if_span_unchanged(command, &endless, version);
+    EXPECT(flotilla_write(db, command, NULL), FLOTILLA_INVALID);
+    flotilla_command_free(command);
+}
+
 static struct flotilla_command *guarded_by(uint64_t version, const char *value) {
     struct flotilla_command *command = flotilla_command_new();
     flotilla_command_if_exists(command, T("guard/a"));

@@ -258,7 +258,10 @@ static void add_step(struct flotilla_command *command, const char *step) {
     if (behind(step, "if_version")) flotilla_command_if_version(command, pair.key, (uint64_t)value);
     if (behind(step, "unchanged")) {
         const struct flotilla_interval span = span_of(pair.key);
-        flotilla_command_if_unchanged(command, span.start, span.end, (uint64_t)value);
+        if (span.prefix)
+            flotilla_command_if_unchanged(command, span.start, span.end, (uint64_t)value);
+        else
+            flotilla_command_if_span_unchanged(command, &span, (uint64_t)value);
     }
 }
 

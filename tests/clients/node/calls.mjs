@@ -97,7 +97,7 @@ withClient("a mistake's message has the way out", async (db, key) => {
   await assert.rejects(db.put(key, "", { ttl: 1000 }), /ttlMs/);
   await assert.rejects(db.put(key, "", { lease: { id: 1n } }), /its \.id/);
   await assert.rejects(db.deleteSpan({ start: "z", end: "a" }), /span to delete/);
-  assert.equal((await db.outcome(key, { key })).committed, false);
+  assert.equal((await db.outcome(key, { transaction: true })).committed, false);
   await assert.rejects(db.put(key, "", { requestId: key }), /uses an id up/);
 });
 

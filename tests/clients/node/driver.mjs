@@ -27,10 +27,7 @@ const steps = {
   put, insert, delete: remove, if_exists: ifExists, if_absent: ifAbsent, if_equals: ifEquals,
   add: (key, delta) => add(key, BigInt(delta)),
   if_version: (key, version) => ifVersion(key, BigInt(version)),
-  unchanged(word, version) {
-    const { start = word, end } = spanOf(word);
-    return ifUnchanged(start, BigInt(version), end);
-  },
+  unchanged: (word, version) => ifUnchanged(spanOf(word), BigInt(version)),
 };
 const stepOf = ([name, ...words]) => steps[name](...words);
 const printable = (key) => key.toString("latin1").replace(/[^!-~]/g, "?");

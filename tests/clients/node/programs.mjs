@@ -90,6 +90,18 @@ withClient("a span is deleted, and nothing beside it", async (db, key) => {
   assert.deepEqual(await keysOf(db, key), ["b"]);
 });
 
+withClient("only a span without an end needs consent", async (db) => {
+  const [start, last] = [Buffer.of(0xfe), Buffer.of(0xff)];
+  await db.write([put(start, ""), put(last, "")]);
+  for (const span of [{ start }, { start, end: "" }]) {
+    await assert.rejects(db.deleteSpan(span), /toLastKey/);
+  }
+  await assert.rejects(db.deleteSpan({}, { toLastKey: true }), /everything/);
+  assert.throws(() => ifUnchanged({ start, end: "" }, 1n), Invalid);
+  assert.equal(await db.deleteSpan(last), 1);
+  assert.equal(await db.deleteSpan({ start }, { toLastKey: true }), 1);
+});
+
 withClient("a key with a time to live ends, and its put can be repeated", async (db, key) => {
   const events = await db.watch(key);
   assert.equal(await events.poll(20), undefined);
@@ -126,7 +138,9 @@ withClient("an aborted write that was sent is unknown, and can be settled", asyn
   assert.deepEqual(await db.outcome(error), committed);
   await assert.rejects(db.outcome(error.requestId), /a write may have/);
   await assert.rejects(client.outcome(error, { timeoutMs: 100 }), Unknown);
-  assert.equal((await db.outcome("never", { key })).committed, false);
+  assert.deepEqual(await db.outcome(error.requestId, { steps }), committed);
+  await assert.rejects(db.outcome(error.requestId, { key: `${key}sum` }), /a write may have/);
+  assert.equal((await db.outcome("never", { steps: [put(key, "")] })).committed, false);
   await assert.rejects(db.put(key, "", { requestId: "never" }), { name: "Refused" });
 });
 

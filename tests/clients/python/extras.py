@@ -79,6 +79,15 @@ class Blocking(unittest.TestCase):
         self.assertEqual(self.db.delete_span(start=self.key + "c", end=self.key + "d"), 1)
         self.assertEqual(self.keys(), ["a", "d"])
 
+    def test_only_a_span_without_an_end_needs_consent(self):
+        for key in b"\xfe", b"\xff":
+            self.db.put(key, "")
+        for span in {"start": b"\xfe"}, {"start": b"\xfe", "end": ""}:
+            self.assertRaisesRegex(flotilla.Invalid, "to_last_key", self.db.delete_span, **span)
+        self.assertRaises(flotilla.Invalid, self.db.delete_span, start="", to_last_key=True)
+        self.assertEqual(self.db.delete_span(b"\xff"), 1)
+        self.assertEqual(self.db.delete_span(start=b"\xfe", to_last_key=True), 1)
+
     def test_a_span_that_is_partly_gone_is_never_not_done(self):
         more = kv.DeleteSpanResponse(deleted=1, more=True, resume=b"k5", as_of=7)
         with unittest.mock.patch.object(self.db._twin._session, "unary", unittest.mock.AsyncMock(
@@ -89,10 +98,14 @@ class Blocking(unittest.TestCase):
 
     def test_an_outcome_is_final_and_names_its_anchor(self):
         db, key = self.db, self.key
-        version = db.put(key, "", request_id="done").version
-        self.assertEqual(db.outcome("done", key), flotilla.Outcome(True, version, key.encode()))
-        self.assertRaises(flotilla.Invalid, db.outcome, "done")
-        self.assertFalse(db.outcome("never", key).committed)
+        steps = flotilla.put("done", ""), flotilla.insert(key, "")
+        done = flotilla.Outcome(True, db.write(*steps, request_id="done").version, key.encode())
+        self.assertEqual(db.outcome("done", key), done)
+        self.assertEqual(db.outcome("done", steps=steps), done)
+        for wrong in {}, {"key": "done"}, {"steps": []}, {"steps": steps, "transaction": True}:
+            self.assertRaises(flotilla.Invalid, db.outcome, "done", **wrong)
+        self.assertFalse(db.outcome("never", transaction=True).committed)
+        self.assertFalse(db.outcome("never", steps=[flotilla.put(key, "")]).committed)
         self.assertRaises(flotilla.Refused, db.put, key, "", request_id="never")
         version = db.transact(lambda txn: txn.put(key, ""), request_id="txn").version
         self.assertEqual(db.outcome("txn").version, version)
@@ -108,6 +121,14 @@ class Blocking(unittest.TestCase):
         self.assertTrue(self.db.outcome(pickle.loads(pickle.dumps(caught.exception))).committed)
         for vague in flotilla.Unknown("", b"id"), flotilla.Unknown("", None, b"key"):
             self.assertRaises(flotilla.Invalid, self.db.outcome, vague)
+
+    def test_an_unanswered_question_does_not_vouch_for_a_bare_key(self):
+        lost = Failure(Code.UNAVAILABLE, "lost", in_doubt=True, pause_s=600)
+        self.db.get(self.key)
+        with unittest.mock.patch("flotilla._link.Link.call", side_effect=lost), \
+                self.assertRaises(flotilla.Unknown) as caught:
+            self.db.outcome("id", self.key)
+        self.assertRaises(flotilla.Invalid, self.db.outcome, caught.exception)
 
     def test_an_unknown_knows_its_scope(self):
         async def lose_the_answer(pipe, call, timeout_s, real=Pipe.call):

@@ -103,7 +103,7 @@ WRITES: Table = [
     ("delete_span @d..@b", "not-done"),
     ("delete_span @b..@b", "not-done"),
     ("delete_span ..", "not-done"),
-    ("delete_span ~..", "ok", {"c": "not-done"}),
+    ("delete_span ~..", "not-done"),
     ("delete_span @b..@d", "ok"),
     ("delete_span @f", "ok"),
     ("rows @", "ok @a=-1 @d=4")]

@@ -193,9 +193,9 @@ class Programs(unittest.TestCase):
         code, out = finish(shell("--request-id", "one"), 'put "b 1" x y\nadd y 4\nsavepoint\n'
                            "delete y\nget y\nundo\nlock y\nscan b c\ncommit\n")
         self.assertEqual((code, out.splitlines()[:3]), (0, ["y", "y\t4", "b 1\tx y"]))
-        self.assertEqual(finish(shell("--request-id", "one", "--status", "one")),
+        self.assertEqual(finish(shell("--request-id", "one", "--settle")),
                          (0, out.splitlines()[3] + "\n"))
-        self.assertEqual(finish(shell("--request-id", "two", "--status", "two"))[0], 1)
+        self.assertEqual(finish(shell("--request-id", "two", "--settle"))[0], 1)
         self.assertEqual(finish(shell("--request-id", "two"), "put y 5\ncommit\n")[0], 1)
         self.assertEqual(finish(shell(), "put y 5\n")[0], 1)
         self.assertEqual(finish(shell(), "put y 5\nshred\ncommit\n")[0], 2)
@@ -203,22 +203,23 @@ class Programs(unittest.TestCase):
         self.assertEqual(get(b"y"), b"4")
 
     def test_shell_settles_any_id_and_never_answers_for_a_misspelt_one(self):
-        def status(request_id, anchor, *flags):
-            return finish(shell(*flags, request_id, "--status", anchor))
-
         for name in b"R9", b"\2u\0\xff":
             digits, escaped = name.hex(), "".join(f"\\x{byte:02x}" for byte in name)
             committed = finish(shell("--request-id-hex", digits), "put x 1\ncommit\n")
             self.assertRegex(committed[1], f"^committed: .* request id {digits} ")
-            self.assertEqual(status(digits, digits, "--hex", "--request-id-hex"), committed)
-            for slip in ((digits, digits, "--hex", "--request-id"),
-                         (digits, digits, "--request-id-hex"),
-                         (digits, escaped, "--request-id-hex"),
-                         (escaped, digits, "--hex", "--request-id")):
-                code, out = status(*slip)
+            for flags in ["--settle"], ["--hex", "--status", digits]:
+                self.assertEqual(finish(shell("--request-id-hex", digits, *flags)), committed)
+            for slip in (("--hex", "--request-id", digits, "--settle"),
+                         ("--request-id", escaped, "--settle"),
+                         ("--hex", "--request-id", digits, "--status", digits)):
+                code, out = finish(shell(*slip))
                 self.assertEqual(code, 2, out)
-                self.assertEqual(finish(shell(*out.split("ask with")[1].split()))[0], 1)
-        self.assertEqual(status("R9", "5239", "--hex", "--request-id")[0], 0)
+                advice = out.split("ask with")[1].replace("'", "").split()
+                self.assertEqual(finish(shell(*advice))[0], 1)
+        cluster.run(["write", "--router", c.router_address, "--request-id", "R8", "--add", "x 1",
+                     "--insert", "order/8 1"])
+        for anchor, code in ("x", 2), ("R8", 2), ("order/8", 0):
+            self.assertEqual(finish(shell("--request-id", "R8", "--status", anchor))[0], code)
         for flags in ["R9"], [""], ["5239", "--request-id", "R9"]:
             self.assertEqual(finish(shell("--request-id-hex", *flags), "commit\n")[0], 2)
         nobody = launch(cluster.BIN, "txn", "--router", f"127.0.0.1:{cluster.free_port()}",

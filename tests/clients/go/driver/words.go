@@ -40,11 +40,10 @@ func stepOf(word string) flotilla.Step {
 	case "if_version":
 		return flotilla.IfVersion(key, flotilla.Version(number(value)))
 	}
-	span := flotilla.Span{Start: key}
 	if strings.ContainsAny(key, "(.") {
-		span = spanOf(key)
+		return flotilla.IfSpanUnchanged(spanOf(key), flotilla.Version(number(value)))
 	}
-	return flotilla.IfUnchanged(span.Start, span.End, flotilla.Version(number(value)))
+	return flotilla.IfUnchanged(key, "", flotilla.Version(number(value)))
 }
 
 func write(words []string) (any, error) {
