@@ -442,6 +442,7 @@ static void take_page(struct reading *reading, const struct router_reply *reply)
         reading->rows_left = 0;
         return;
     }
+    router_txn_continue_scan(reading->txn->txn, router_txn_view(reading->txn->txn).scan_id);
     buf_assign(&reading->resume, reply->resume);
     *(request->reverse ? &request->end : &request->start) = slice_from_buf(&reading->resume);
 }

@@ -239,6 +239,24 @@ func TestAScanShowsLaterDeletions(t *testing.T) {
 	equal(t, seen, "acdgh")
 }
 
+// The deletion makes the scan ask for a second page.
+func TestAScanShowsNoLaterPut(t *testing.T) {
+	putAll("later/", "a", "b", "d")
+	var seen string
+	equal(t, errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
+		rows := txn.Scan(ctx, flotilla.Prefix("later/"), &scan{Limit: 2})
+		for seen = ""; rows.Next(); {
+			seen += rows.Row().Key[len("later/"):]
+			txn.Write(flotilla.Delete("later/b"), flotilla.Put("later/c", nil))
+		}
+		if rows.Err() != nil {
+			return rows.Err()
+		}
+		return errGaveUp
+	})), errGaveUp)
+	equal(t, seen, "ad")
+}
+
 func TestAHugeTransactionLeavesThePipeToOthers(t *testing.T) {
 	r := &relay{}
 	fails(t, errorOf(r.client(t).Transact(ctx, func(txn *flotilla.Txn) error {

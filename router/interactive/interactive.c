@@ -135,6 +135,7 @@ struct router_txn_view router_txn_view(const struct router_txn *txn) {
                         router_read_set_memory_bytes(&txn->reads),
         .has_guarded = txn->has_page,
         .guarded = {slice_from_buf(&txn->page_start), slice_from_buf(&txn->page_end)},
+        .scan_id = txn->read.op == ROUTER_SCAN ? router_txn_scan_id(txn) : 0,
         .lock_keys = txn->locks.keys,
         .intervals = txn->intervals,
         .lock_count = txn->locks.count};

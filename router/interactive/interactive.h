@@ -95,6 +95,7 @@ struct router_txn_view {
     /* The last read was a scan, whose page must now be unchanged; until the next read. */
     bool has_guarded;
     struct router_interval guarded;
+    uint64_t scan_id; /* of the last read, if that was a scan: for router_txn_continue_scan */
 };
 
 /* The port is copied. With bad options the transaction is INVALID from the start. */
@@ -116,6 +117,10 @@ void router_txn_read(struct router_txn *txn, const struct router_request *reques
 /* Likewise, but what it shows is never checked, so it causes no conflict. */
 void router_txn_read_snapshot(struct router_txn *txn, const struct router_request *request,
                               router_done_fn *done, void *ctx);
+/* A scan shows the transaction's writes as they were at its first page, whatever is written or
+ * rolled back later. So call this before each further page, with the `scan_id` of the page before.
+ * With 0, or an id from another transaction, the next scan is a new one. */
+void router_txn_continue_scan(struct router_txn *txn, uint64_t scan_id);
 /* The caller never saw this part of one page's `guarded`, so that page causes no conflict there.
  * It may be said once for each page, also in its callback. More makes the commit INVALID. */
 void router_txn_unread(struct router_txn *txn, struct router_interval interval);

@@ -16,11 +16,14 @@ _Static_assert(ROUTER_LOCKED_INTERVALS_MAX == 16, "a text of this file names the
 
 /* ---- what must be unchanged ---- */
 
-/* Of a key that was locked, the snapshot may have shown an older value. */
+/* Of a key that was locked, the snapshot may have shown an older value. A write that came after a
+ * scan began hides nothing from it. */
 static void backdate_guards(struct router_txn *txn, const struct router_reply *reply) {
+    const bool shows_all_writes = txn->read.op == ROUTER_GET || txn->scan_last == txn->writes.last;
     for (uint32_t i = 0; router_txn_holds_locks(txn) && i < reply->row_count; i++) {
         struct router_read_key *read = router_read_set_find(&txn->reads, reply->rows[i].key);
-        if (!read || router_buffer_hides(&txn->writes, read->by_key.key)) continue;
+        if (!read || (shows_all_writes && router_buffer_hides(&txn->writes, read->by_key.key)))
+            continue;
         if (read->since_ts > txn->start_ts) read->since_ts = txn->start_ts;
     }
 }
@@ -108,7 +111,7 @@ static void take_read(struct router_txn *txn, const struct router_reply *stored)
         const bool under_lock = txn->read_kind == ROUTER_TXN_READ_LOCKED;
         if (txn->start_ts == 0 || (under_lock && !txn->pinned))
             txn->start_ts = max_u64(txn->start_ts, stored->as_of);
-        router_buffer_overlay(&txn->writes, &txn->read, &arena, &reply);
+        router_buffer_overlay(&txn->writes, txn->scan_last, &txn->read, &arena, &reply);
         if (reply.code == ROUTER_OK && txn->read.op == ROUTER_SCAN)
             end_at_last_row(&txn->read, &arena, &reply);
         if (reply.code == ROUTER_OK && under_lock)
@@ -145,6 +148,7 @@ static void keep_request(struct router_txn *txn, const struct router_request *re
     txn->read.read_mode = RANGE_READ_AT;
     txn->read.max_age_ms = 0;
     txn->read.at = txn->start_ts > 0 ? txn->start_ts : RANGE_AT_NOW;
+    router_txn_choose_writes(txn);
 }
 
 static void begin_read(struct router_txn *txn, const struct router_request *request,
@@ -173,6 +177,10 @@ void router_txn_read(struct router_txn *txn, const struct router_request *reques
 void router_txn_read_snapshot(struct router_txn *txn, const struct router_request *request,
                               router_done_fn *done, void *ctx) {
     begin_read(txn, request, ROUTER_TXN_READ_SNAPSHOT, done, ctx);
+}
+
+void router_txn_continue_scan(struct router_txn *txn, uint64_t scan_id) {
+    txn->continued_scan_id = scan_id;
 }
 
 /* ---- locks for update ---- */

@@ -1,6 +1,7 @@
 #include "router/interactive/state.h"
 
 #include "base/assert.h"
+#include "base/codec.h"
 #include "base/memory.h"
 
 _Static_assert(TXN_COMMAND_PARTS_MAX == 10000 && TXN_COMMAND_BYTES_MAX == 10U << 20 &&
@@ -104,4 +105,22 @@ void router_txn_guard_key(struct router_txn *txn, struct slice key) {
     const bool paired = bytesmap_get(&txn->writes.by_key, key) != NULL;
     if (router_txn_charge(txn, key.len, paired))
         router_read_set_add_key(&txn->reads, &txn->arena, key, txn->start_ts)->paired = paired;
+}
+
+/* ---- scans ---- */
+
+static uint32_t scan_tag(const struct router_txn *txn) {
+    return (uint32_t)checksum64_seeded(txn->options.request_id, txn->options.age) | 1U;
+}
+
+uint64_t router_txn_scan_id(const struct router_txn *txn) {
+    return (uint64_t)scan_tag(txn) << 32 | (txn->scan_last ? (uint32_t)txn->scan_last->serial : 0);
+}
+
+/* A program may take the token of a page into its next transaction, just for the place. */
+void router_txn_choose_writes(struct router_txn *txn) {
+    const uint64_t id = txn->continued_scan_id;
+    const bool continues = id != 0 && id >> 32 == scan_tag(txn);
+    txn->continued_scan_id = 0;
+    txn->scan_last = continues ? router_buffer_find(&txn->writes, (uint32_t)id) : txn->writes.last;
 }

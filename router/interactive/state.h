@@ -53,7 +53,9 @@ struct router_txn {
     struct router_read_set reads;
     bool has_page; /* the last read was a scan, and has added this interval to `reads`: */
     struct buf page_start, page_end;
-    bool validates; /* something was read for update */
+    uint64_t continued_scan_id;        /* for the next read; 0: none */
+    struct router_buffered *scan_last; /* the last write that the last scan shows; NULL: none */
+    bool validates;                    /* something was read for update */
     size_t charged_parts, charged_bytes;
     int64_t last_lease; /* that a write has named, even a dropped one; 0: none */
     /* ---- the call that is under way ---- */
@@ -100,6 +102,11 @@ bool router_txn_may_write(struct router_txn *txn);
 /* `paired`: it takes no further place among the keys. */
 bool router_txn_charge(struct router_txn *txn, size_t bytes, bool paired);
 bool router_txn_check_command(struct router_txn *txn, const struct txn_command *command);
+
+/* Of the last scan: a tag of the transaction, and then the serial of `scan_last`. Never 0. */
+uint64_t router_txn_scan_id(const struct router_txn *txn);
+/* Sets `scan_last`, at the beginning of a read. */
+void router_txn_choose_writes(struct router_txn *txn);
 
 /* From start_ts on, unless the key has a guard. */
 void router_txn_guard_key(struct router_txn *txn, struct slice key);

@@ -23,16 +23,14 @@ void router_buffer_add(struct router_write_buffer *buffer, struct arena *arena,
                                       .serial = ++buffer->serial,
                                       .previous = buffer->last,
                                       .shadowed = shadowed,
+                                      .older = buffer->newest,
                                       .first = write};
     write->op.key = arena_copy(arena, op->key);
     write->op.value = arena_copy(arena, op->value);
     write->op.escrow = txn_op_traits(op->kind)->adds; /* nobody is told its result */
-    if (shadowed && txn_op_traits(op->kind)->computes) {
-        write->first = shadowed->first;
-        shadowed->next = write;
-    }
+    if (shadowed && txn_op_traits(op->kind)->computes) write->first = shadowed->first;
     bytesmap_put(&buffer->by_key, &write->by_key, write->op.key);
-    buffer->last = write;
+    buffer->last = buffer->newest = write;
     buffer->count++;
 }
 
@@ -40,13 +38,18 @@ void router_buffer_drop_after(struct router_write_buffer *buffer, uint64_t seria
     while (buffer->last && buffer->last->serial > serial) {
         struct router_buffered *write = buffer->last, *shadowed = write->shadowed;
         (void)bytesmap_remove(&buffer->by_key, write->op.key); /* it is `write` */
-        if (shadowed) {
-            shadowed->next = NULL;
-            bytesmap_put(&buffer->by_key, &shadowed->by_key, shadowed->op.key);
-        }
+        if (shadowed) bytesmap_put(&buffer->by_key, &shadowed->by_key, shadowed->op.key);
         buffer->last = write->previous;
         buffer->count--;
     }
+}
+
+struct router_buffered *router_buffer_find(const struct router_write_buffer *buffer,
+                                           uint64_t serial) {
+    struct router_buffered *write = buffer->newest;
+    while (write && write->serial > serial)
+        write = write->older;
+    return write && write->serial == serial ? write : NULL;
 }
 
 bool router_buffer_hides(const struct router_write_buffer *buffer, struct slice key) {
@@ -64,7 +67,6 @@ void router_page_span(const struct router_request *request, const struct router_
 
 /* An answer while it is made. */
 struct page {
-    const struct router_write_buffer *buffer;
     struct arena *arena;
     bool keys_only;
     uint32_t row_limit, row_count;
@@ -74,21 +76,31 @@ struct page {
 };
 
 /* Whether an insert finds a value, or an add keeps its bounds, shows only at the commit. */
-static void apply_writes(struct page *page, struct range_row *row) {
-    struct router_buffered *last = write_of(bytesmap_get(&page->buffer->by_key, row->key));
-    if (!last || page->no_number.len > 0) return;
-    if (!last->has_value || last->row_version != row->version) {
-        bool sees_row = row->version > 0 && txn_op_traits(last->first->op.kind)->computes;
-        last->value = (struct txn_value){.exists = sees_row, .bytes = row->value};
-        last->row_version = row->version;
-        last->has_value = true;
-        for (const struct router_buffered *write = last->first; write; write = write->next) {
-            struct txn_op op = write->op;
-            op.minimum = txn_add_least(&op);
-            op.maximum = txn_add_most(&op);
-            if (txn_op_apply(&op, &last->value) != TXN_DONE) last->has_value = false;
-        }
+static void compute_value(struct router_buffered *last, const struct range_row *stored,
+                          struct arena *arena) {
+    size_t count = 1;
+    for (const struct router_buffered *write = last; write != last->first; write = write->shadowed)
+        count++;
+    struct txn_op *ops = ARENA_NEW_ARRAY(arena, struct txn_op, count);
+    const struct router_buffered *write = last;
+    for (size_t i = count; i-- > 0; write = write->shadowed)
+        ops[i] = write->op;
+    const bool sees_row = stored->version > 0 && txn_op_traits(ops->kind)->computes;
+    last->value = (struct txn_value){.exists = sees_row, .bytes = stored->value};
+    last->row_version = stored->version;
+    last->has_value = true;
+    for (struct txn_op *op = ops; op < ops + count; op++) {
+        op->minimum = txn_add_least(op);
+        op->maximum = txn_add_most(op);
+        if (txn_op_apply(op, &last->value) != TXN_DONE) last->has_value = false;
     }
+}
+
+/* `last` is the last write of the row's key; NULL: there is none. */
+static void apply_writes(struct page *page, struct router_buffered *last, struct range_row *row) {
+    if (!last || page->no_number.len > 0) return;
+    if (!last->has_value || last->row_version != row->version)
+        compute_value(last, row, page->arena);
     if (!last->has_value && !page->keys_only) page->no_number = row->key;
     row->version = last->value.exists ? ROUTER_TXN_OWN_VERSION : 0;
     row->value = page->keys_only ? SLICE_EMPTY : txn_value_bytes(&last->value, page->arena);
@@ -103,41 +115,56 @@ static bool append_row(struct page *page, const struct range_row *row, size_t ke
     return true;
 }
 
-static void overlay_get(struct page *page, const struct router_request *request,
-                        const struct router_reply *reply) {
+static void overlay_get(struct page *page, const struct router_write_buffer *buffer,
+                        const struct router_request *request, const struct router_reply *reply) {
     page->rows = ARENA_NEW_ARRAY(page->arena, struct range_row, reply->row_count);
     page->row_limit = reply->row_count;
     for (uint32_t i = 0; i < reply->row_count && i < request->key_count; i++) {
         struct range_row row = reply->rows[i];
         row.key = request->keys[i];
-        apply_writes(page, &row);
+        apply_writes(page, write_of(bytesmap_get(&buffer->by_key, row.key)), &row);
         if (!append_row(page, &row, 0)) return;
     }
 }
 
-static int compare_keys(const void *a, const void *b, void *direction) {
-    return *(int *)direction * slice_compare(*(const struct slice *)a, *(const struct slice *)b);
+/* By key in the scan's direction, and the newest write of a key first. */
+static int compare_writes(const void *a, const void *b, void *direction) {
+    const struct router_buffered *left = *(struct router_buffered *const *)a;
+    const struct router_buffered *right = *(struct router_buffered *const *)b;
+    const int order = *(int *)direction * slice_compare(left->op.key, right->op.key);
+    return order != 0 ? order : (left->serial < right->serial) - (left->serial > right->serial);
 }
 
-/* Fills `keys` with those written in [start, end); returns how many. */
-static size_t written_within(const struct bytesmap *written, struct slice start, struct slice end,
-                             struct slice *keys) {
+/* Of the writes up to `last`, the newest of each key in the interval, in the scan's order. Returns
+ * how many. */
+static size_t written_within(struct router_buffered *last, struct router_interval interval,
+                             int direction, struct arena *arena,
+                             struct router_buffered ***ret_writes) {
+    size_t all = 0;
     size_t count = 0;
-    for (const struct bytesmap_node *node = NULL; (node = bytesmap_next(written, node));)
-        if (slice_compare(node->key, start) >= 0 &&
-            (end.len == 0 || slice_compare(node->key, end) < 0))
-            keys[count++] = node->key;
-    return count;
+    size_t key_count = 0;
+    for (const struct router_buffered *write = last; write; write = write->previous)
+        all++;
+    struct router_buffered **writes = ARENA_NEW_ARRAY(arena, struct router_buffered *, all + 1);
+    for (struct router_buffered *write = last; write; write = write->previous)
+        if (slice_compare(write->op.key, interval.start) >= 0 &&
+            (interval.end.len == 0 || slice_compare(write->op.key, interval.end) < 0))
+            writes[count++] = write;
+    qsort_r(writes, count, sizeof(struct router_buffered *), compare_writes, &direction);
+    for (size_t i = 0; i < count; i++)
+        if (key_count == 0 || !slice_equal(writes[key_count - 1]->op.key, writes[i]->op.key))
+            writes[key_count++] = writes[i];
+    *ret_writes = writes;
+    return key_count;
 }
 
-static void overlay_scan(struct page *page, const struct router_request *request,
-                         struct router_reply *reply) {
-    const struct bytesmap *written = &page->buffer->by_key;
-    struct slice start, end, *keys = ARENA_NEW_ARRAY(page->arena, struct slice, written->count + 1);
-    int direction = request->reverse ? -1 : 1;
-    router_page_span(request, reply, &start, &end);
-    size_t key_count = written_within(written, start, end, keys);
-    qsort_r(keys, key_count, sizeof(*keys), compare_keys, &direction);
+static void overlay_scan(struct page *page, struct router_buffered *last,
+                         const struct router_request *request, struct router_reply *reply) {
+    const int direction = request->reverse ? -1 : 1;
+    struct router_interval span;
+    struct router_buffered **writes;
+    router_page_span(request, reply, &span.start, &span.end);
+    const size_t key_count = written_within(last, span, direction, page->arena, &writes);
     page->rows = ARENA_NEW_ARRAY(page->arena, struct range_row, reply->row_count + key_count + 1);
     page->keys_only = request->keys_only;
     page->row_limit = limit_or_max(request->row_limit, RANGE_SCAN_ROWS_MAX);
@@ -145,11 +172,13 @@ static void overlay_scan(struct page *page, const struct router_request *request
     for (size_t stored = 0, own = 0; stored < reply->row_count || own < key_count;) {
         int order = own == key_count ? -1 : 1;
         if (stored < reply->row_count && own < key_count)
-            order = compare_keys(&reply->rows[stored].key, &keys[own], &direction);
+            order = direction * slice_compare(reply->rows[stored].key, writes[own]->op.key);
         struct range_row row = {0};
         if (order <= 0) row = reply->rows[stored++];
-        if (order >= 0) row.key = keys[own++];
-        apply_writes(page, &row);
+        if (order >= 0) {
+            row.key = writes[own]->op.key;
+            apply_writes(page, writes[own++], &row);
+        }
         if (row.version == 0 || append_row(page, &row, row.key.len)) continue;
         reply->more = true;
         reply->resume = request->reverse ? page->rows[page->row_count - 1].key : row.key;
@@ -158,13 +187,13 @@ static void overlay_scan(struct page *page, const struct router_request *request
 }
 
 void router_buffer_overlay(const struct router_write_buffer *buffer,
-                           const struct router_request *request, struct arena *arena,
-                           struct router_reply *reply) {
-    struct page page = {.buffer = buffer, .arena = arena, .byte_limit = RANGE_REPLY_BYTES_MAX};
+                           struct router_buffered *scan_last, const struct router_request *request,
+                           struct arena *arena, struct router_reply *reply) {
+    struct page page = {.arena = arena, .byte_limit = RANGE_REPLY_BYTES_MAX};
     if (request->op == ROUTER_GET)
-        overlay_get(&page, request, reply);
+        overlay_get(&page, buffer, request, reply);
     else
-        overlay_scan(&page, request, reply);
+        overlay_scan(&page, scan_last, request, reply);
     reply->rows = page.rows;
     reply->row_count = page.row_count;
     if (page.no_number.len == 0) return;

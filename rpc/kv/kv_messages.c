@@ -153,8 +153,26 @@ static bool read_claim(struct arena *arena, const Flotilla__V1__Claim *from,
     return false;
 }
 
-/* A page token:  version u8 ‖ as_of u64 ‖ resume key (varint length, bytes) */
+/* A page token:  version u8 ‖ as_of u64 ‖ resume key (varint length, bytes)
+ * That of a transaction has a version of its own, and ends with the id of its scan, a u64. */
 #define PAGE_TOKEN_VERSION 1u
+#define TXN_PAGE_TOKEN_VERSION 2U
+
+void kv_page_token_set_scan_id(struct arena *arena, ProtobufCBinaryData *token, uint64_t scan_id) {
+    struct buf longer = buf_from_slice(rpc_slice_from_bytes(*token));
+    ASSERT(longer.len > 0 && longer.data[0] == PAGE_TOKEN_VERSION);
+    longer.data[0] = TXN_PAGE_TOKEN_VERSION;
+    encode_u64(&longer, scan_id);
+    *token = rpc_bytes_from_slice(arena_copy(arena, slice_from_buf(&longer)));
+    buf_done(&longer);
+}
+
+uint64_t kv_page_token_scan_id(ProtobufCBinaryData token) {
+    if (token.len <= sizeof(uint64_t) || token.data[0] != TXN_PAGE_TOKEN_VERSION) return 0;
+    struct decoder in =
+        decoder_make(slice_make(token.data + token.len - sizeof(uint64_t), sizeof(uint64_t)));
+    return decode_u64(&in);
+}
 
 /* Programs hand tokens to their own users: a forged one must not show keys outside the scan. */
 static bool widens_scan(const struct router_request *request, struct slice resume) {
@@ -168,7 +186,9 @@ static bool read_page_token(struct slice token, struct router_request *request, 
     uint8_t version = decode_u8(&in);
     uint64_t as_of = decode_u64(&in);
     struct slice resume = decode_bytes(&in);
-    if (version != PAGE_TOKEN_VERSION || !decoder_finished(&in) || widens_scan(request, resume)) {
+    if (version == TXN_PAGE_TOKEN_VERSION) (void)decode_u64(&in); /* its transaction reads that */
+    const bool is_known = version == PAGE_TOKEN_VERSION || version == TXN_PAGE_TOKEN_VERSION;
+    if (!is_known || !decoder_finished(&in) || widens_scan(request, resume)) {
         buf_printf(error, "the page_token is not the next_page_token of a page of this scan");
         return false;
     }

@@ -53,6 +53,9 @@ const struct router_once *kv_once_from_proto(struct arena *arena,
 /* All but the id. */
 void kv_reply_to_proto(struct arena *arena, kv_request_case request_case,
                        const struct router_reply *reply, Flotilla__V1__PipeReply *ret_reply);
+/* The token of a transaction's page also names its scan (router_txn_continue_scan). 0: none. */
+void kv_page_token_set_scan_id(struct arena *arena, ProtobufCBinaryData *token, uint64_t scan_id);
+uint64_t kv_page_token_scan_id(ProtobufCBinaryData token);
 enum reason kv_reason_of(const struct router_reply *failure);
 /* A protobuf string: ends with NUL, and is UTF-8 whatever a text that came from afar holds. */
 char *kv_printable(struct arena *arena, struct slice text);

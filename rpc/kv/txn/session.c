@@ -104,6 +104,9 @@ static void answer(struct txn_session *session, const struct router_txn_outcome 
     if (read) {
         kv_reply_to_proto(arena, session->read_case, read, &reply);
         response.read = &reply;
+        if (read->code == ROUTER_OK && read->more &&
+            session->read_case == FLOTILLA__V1__PIPE_CALL__REQUEST_SCAN)
+            kv_page_token_set_scan_id(arena, &reply.scan->next_page_token, view.scan_id);
         if (view.has_guarded) response.guarded = interval_to_proto(arena, view.guarded);
     }
     end_timing(session, read && is_open ? rpc_outcome_from_code((enum rpc_code)reply.code)
@@ -351,6 +354,8 @@ static bool takes_lock(const Flotilla__V1__TransactRequest *step) {
 static void send_read(struct txn_session *session, const Flotilla__V1__TransactRequest *step,
                       const struct router_request *request) {
     session->read_case = call_of(step).request_case;
+    if (step->step_case == STEP(SCAN))
+        router_txn_continue_scan(session->txn, kv_page_token_scan_id(step->scan->page_token));
     if (takes_lock(step)) {
         if (!session->locks) renew_later(session);
         session->locks = true;

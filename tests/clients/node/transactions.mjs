@@ -237,6 +237,23 @@ test("a scan shows later deletions", async (t) => {
   assert.equal(seen, "acdgh");
 });
 
+// The deletion makes the scan ask for a second page.
+test("a scan shows no later put", async (t) => {
+  const db = clientOf(t);
+  await putAll(db, "later/", "abd");
+  let seen;
+  await assert.rejects(db.transact(async (txn) => {
+    seen = "";
+    for await (const { key } of txn.scan("later/", { limit: 2 })) {
+      seen += String(key).at(-1);
+      txn.delete("later/b");
+      txn.put("later/c", "");
+    }
+    giveUp();
+  }), RangeError);
+  assert.equal(seen, "ad");
+});
+
 test("a huge transaction leaves the pipe to others", async (t) => {
   const relay = new Relay();
   await assert.rejects((await relay.client(t)).transact((txn) => {

@@ -388,6 +388,22 @@ class Conflicts(Scene):
         self.fill(*"abcdefg")
         self.assertEqual(self.db.transact(function).value, "acde")
 
+    def test_a_scan_shows_no_later_put_wherever_its_pages_end(self) -> None:
+        def copy(txn: Any, **how: Any) -> None:
+            txn.put(self.key + "c", "early")
+            for row in txn.scan(self.key, limit=9, **how):
+                seen.append(row.key.decode()[-1] + row.text)
+                for name in "bcd":
+                    txn.put(self.key + name, "late")
+            raise KeyError
+
+        self.db.write(*(flotilla.put(self.key + name, "") for name in "ade"))
+        for page_rows, how in itertools.product((1, 2, 1000), ("snapshot", "lock", "reverse")):
+            seen: list[str] = []
+            with mock.patch.object(_reads, "PAGE_ROWS", page_rows), self.assertRaises(KeyError):
+                self.db.transact(lambda txn, how=how: copy(txn, **{how: True}))
+            self.assertEqual(sorted(seen), ["a", "cearly", "d", "e"], (page_rows, how))
+
     def test_a_snapshot_read_causes_no_conflict(self) -> None:
         self.fill("a")
         for read in (lambda txn, **how: txn.get(self.key + "a", **how),

@@ -1,4 +1,6 @@
 /* Interactive transactions over a router with the ranges [, g), [g, p) and [p, ). */
+#include <stdio.h>
+
 #include "router/interactive/interactive.h"
 #include "tests/range/harness/router_fake.h"
 
@@ -515,4 +517,53 @@ Test(router_interactive, plain_reads_of_several_ranges_are_one_cut) {
     fake_get(&fake, (const char *[]){"a", "b"}, 2, &answer);
     run();
     cr_assert_gt(answer.as_of, 0);
+}
+
+/* All rows from `start` on, a page at a time, of the scan that has this id. */
+static const char *rest_of(uint64_t scan_id, const char *start, uint32_t page_rows) {
+    static char rows[256];
+    char from[sizeof(answer.resume)];
+    (void)snprintf(from, sizeof(from), "%s", start);
+    size_t from_len = strlen(from);
+    rows[0] = 0;
+    do {
+        router_txn_continue_scan(txn, scan_id);
+        const size_t len = strlen(rows);
+        const struct router_request page = {
+            .op = ROUTER_SCAN, .start = slice_make(from, from_len), .row_limit = page_rows};
+        cr_assert_lt(snprintf(rows + len, sizeof(rows) - len, "%s", ask(page, false)),
+                     (int)(sizeof(rows) - len));
+        scan_id = router_txn_view(txn).scan_id;
+        memcpy(from, answer.resume, sizeof(from));
+        from_len = answer.resume_len;
+    } while (answer.more);
+    return rows;
+}
+
+Test(router_interactive, later_pages_show_the_writes_of_the_first_whatever_follows) {
+    add("h", 10);
+    const uint64_t savepoint = router_txn_view(txn).savepoint;
+    add("h", 20);
+    change(TXN_OP_PUT, "k", "early");
+    change(TXN_OP_DELETE, "q", "");
+    cr_assert_str_eq(scan("", "", false, 1), "a=1,");
+    const uint64_t scan_id = router_txn_view(txn).scan_id;
+    router_txn_roll_back_to(txn, savepoint);
+    add("h", 40);
+    change(TXN_OP_PUT, "m", "late");
+    cr_assert_str_eq(get("h", false), "h=52,");
+    for (uint32_t page_rows = 0; page_rows < 3; page_rows++) {
+        cr_assert_str_eq(rest_of(scan_id, "b", page_rows), "h=32,k=early,");
+        cr_assert_str_eq(rest_of(0, "b", page_rows), "h=52,m=late,q=3,");
+    }
+}
+
+Test(router_interactive, scan_that_began_before_all_writes_shows_none_but_only_in_its_transaction) {
+    (void)scan("", "", false, 1);
+    const uint64_t scan_id = router_txn_view(txn).scan_id;
+    change(TXN_OP_PUT, "m", "late");
+    cr_assert_str_eq(rest_of(scan_id, "b", 1), "h=2,q=3,");
+    begin();
+    change(TXN_OP_PUT, "m", "late");
+    cr_assert_str_eq(rest_of(scan_id, "b", 1), "h=2,m=late,q=3,");
 }
