@@ -59,6 +59,7 @@ range_sources = files(
   'locks/announced.c',
   'locks/contention.c',
   'locks/fenced_writes.c',
+  'locks/interval_claims.c',
   'locks/lock_room.c',
   'locks/lock_wait.c',
   'locks/orphans.c',

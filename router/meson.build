@@ -21,6 +21,7 @@ router_sources = files(
   'coordinator/check.c',
   'coordinator/client.c',
   'coordinator/coordinator.c',
+  'coordinator/interval_claims.c',
   'coordinator/interval_locks.c',
   'coordinator/write_state.c',
   'coordinator/batch/batch.c',

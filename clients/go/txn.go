@@ -11,7 +11,8 @@ import (
 )
 
 // A Txn is one run of a transaction's function. Its reads see one snapshot, and its own writes.
-// Writes travel with the next read or the commit, which reports their errors.
+// Writes travel with the next read or the commit, which reports their errors. A scan shows nothing
+// that the run puts after its first row, and skips the rows that the run deletes.
 //
 // The first error ends the run, and every later step returns the same. So a function that ignores
 // an error cannot commit half of its work.
@@ -47,8 +48,9 @@ const (
 // Its Scan takes no lock; see Locked.
 func (t *Txn) ForUpdate() Reader { return t.reader(forUpdateRead) }
 
-// Locked is like ForUpdate, but its Scan also keeps writers out of the whole span until the
-// transaction ends, and shows the newest values. That needs the permission to write the span.
+// Locked is like ForUpdate, but its Scan also keeps writers and other locked scans out of the whole
+// span until the transaction ends, and shows the newest values. That needs the permission to write
+// the span.
 func (t *Txn) Locked() Reader { return t.reader(lockedRead) }
 
 // Snapshot returns a Reader whose reads cause no conflict. The transaction commits even if what

@@ -95,9 +95,10 @@ static struct slice waiter_of(const struct range_pending *pending) {
 
 /* Borrowed. That of a command is not kept with it: see range_contention_name. */
 static struct slice client_of(const struct range_pending *pending) {
-    if (pending->state == RANGE_PENDING_CLAIM)
-        return range_update_locks_client(pending->replica, range_pending_awaited(pending).key,
-                                         pending->bytes);
+    if (pending->state == RANGE_PENDING_CLAIM) {
+        const struct txn_lock met = range_pending_awaited(pending);
+        return range_update_locks_client(pending->replica, &met, pending->bytes);
+    }
     struct range_request request;
     if (pending->state == RANGE_PENDING_LOCKED_COMMAND ||
         range_request_decode(pending->bytes, &pending->replica->worker->arena, &request) !=
@@ -186,9 +187,11 @@ void range_contention_done(struct range_worker *worker) {
 /* A lock for update passes from claim to claim, so the one that was met may be out of date. False:
  * nobody holds it. */
 static bool follow_claims(struct wait *wait) {
-    if (!range_update_locks_holder(wait->replica, wait->lock.key, &wait->holder)) return false;
+    const struct slice waiter =
+        wait->note ? slice_from_buf(&wait->note->waiter) : wait->pending->bytes;
+    if (!range_update_locks_holder(wait->replica, &wait->lock, waiter, &wait->holder)) return false;
     wait->lock.id = wait->holder.id;
-    wait->lock.anchor = wait->holder.request_id;
+    wait->lock.anchor = wait->holder.anchor;
     return true;
 }
 
@@ -312,7 +315,7 @@ static void encode_holder(struct buf *out, const struct wait *wait) {
     encode_bytes(out, label.holder);
     encode_bytes(out, label.start);
     encode_bytes(out, label.client);
-    encode_u8(out, is_interval);
+    encode_u8(out, is_interval || wait->holder.is_interval);
     encode_u8(out, is_interval || wait->holder.is_transaction);
     encode_u8(out, wait->holder.waits);
     encode_varint(out, is_interval ? age_us_of(wait) : wait->holder.held_us);

@@ -20,10 +20,11 @@ struct range_waiters {
 
 struct range_replica_lock_waits {
     struct range_waiters behind_locks, behind_claims;
-    struct txn_wait_table claims;
-    struct list_node expiring;  /* the same claims, in the order in which they expire */
-    uint64_t orphans_due_us;    /* from when on orphans may be named again */
-    struct txn_id finishing;    /* its FINISH has come, and no group has followed it yet */
+    struct txn_wait_table claims;    /* of keys */
+    struct txn_wait_table intervals; /* the claims of those (interval_claims.c) */
+    struct list_node expiring;       /* all claims, in the order in which they expire */
+    uint64_t orphans_due_us;         /* from when on orphans may be named again */
+    struct txn_id finishing;         /* its FINISH has come, and no group has followed it yet */
     struct buf unfenced_key;    /* the last one at which sleeping writes have waited for a fence */
     uint64_t unfenced_until_us; /* until then they are expected back */
 };
@@ -93,21 +94,24 @@ bool range_locks_any_since(const struct range_store *store, struct slice start, 
 
 /* ---- update_locks.c ---- */
 
-/* The first claim of a key. Its slices are borrowed until the claims change. */
+/* The claim that a request waits for. Its slices are borrowed until the claims change. */
 struct range_claim_holder {
     struct txn_id id;
-    struct slice request_id, client;
+    struct slice anchor; /* its request id, or the start of its interval */
+    struct slice client;
     bool is_transaction; /* else it is a router's, for a write */
-    bool waits;          /* for another key */
+    bool is_interval;
+    bool waits; /* for another key */
     uint64_t held_us;
 };
 
-/* False: the key has no claim. */
-bool range_update_locks_holder(const struct range_replica *replica, struct slice key,
-                               struct range_claim_holder *ret_holder);
-/* Of the claim with this id; likewise borrowed. Empty: not known. */
-struct slice range_update_locks_client(const struct range_replica *replica, struct slice key,
-                                       struct slice id);
+/* For a request that has met this lock. `waiter` is the id of its claim, if it is one. False: no
+ * claim is in its way. */
+bool range_update_locks_holder(const struct range_replica *replica, const struct txn_lock *met,
+                               struct slice waiter, struct range_claim_holder *ret_holder);
+/* Of the claim with the id `waiter`; likewise borrowed. Empty: not known. */
+struct slice range_update_locks_client(const struct range_replica *replica,
+                                       const struct txn_lock *met, struct slice waiter);
 void range_update_locks_tick(struct range_worker *worker);
 /* Forgets all claims, and refuses who waits. */
 void range_update_locks_drop(struct range_replica *replica, enum range_reply_code code);

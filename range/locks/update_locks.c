@@ -1,6 +1,9 @@
 /* Locks for update: a queue of claims per key (txn/locks/wait_queue.h), in the leader's memory
  * alone. The first claim holds the lock. Other claims and other writes wait; reads do not.
  *
+ * The claims of intervals have one queue, and other rules for whose turn it is
+ * (interval_claims.c). All else here holds for them too.
+ *
  * They spare transactions their conflicts, and safety does not rest on them: the guards of the
  * commit see to that. So they are dropped whenever the leader or the span changes.
  *
@@ -14,7 +17,7 @@
  * A waiter is answered as soon as its turn comes. After RANGE_CLAIM_PATIENCE_US it is sent back and
  * asks again, which is how deadlocks are found. One that holds nothing is in none, and stays
  * longer. */
-#include "range/locks/internal.h"
+#include "range/locks/claims.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
@@ -29,17 +32,9 @@
 /* Well below the time after which a router takes a leader for silent. */
 #define LONG_PATIENCE_US (4 * (uint64_t)RANGE_CLAIM_PATIENCE_US)
 
-struct claim {
-    struct txn_waiter waiter; /* the higher its priority, the lower its rank */
-    struct list_node in_expiring;
-    struct txn_id id; /* of its attempt */
-    uint64_t age, since_us, expires_us;
-    uint64_t granted_us; /* if it is granted */
-    bool granted;        /* it is the first, and its transaction was told */
-    bool blocked, for_write;
-    struct slice request_id, client; /* both in `bytes`; the client may be empty */
-    uint8_t bytes[];
-};
+/* A waiting claim of an interval has met a lock of this age, whose `key` and `part` are the bounds
+ * of the claim itself. That lock never leaves the leader. */
+#define AGE_OF_INTERVALS 1U
 
 /* ---- queues ---- */
 
@@ -48,10 +43,6 @@ static struct txn_id id_of(const struct range_claim *asked) {
     struct txn_id id;
     memcpy(id.bytes, own.words, sizeof(id.bytes));
     return id;
-}
-
-static struct claim *claim_at(const struct list_node *link) {
-    return CONTAINER_OF(link, struct claim, waiter.link);
 }
 
 static struct claim *holder_of(const struct txn_wait_queue *queue) {
@@ -70,9 +61,37 @@ static struct claim *find_claim(const struct txn_wait_queue *queue, const struct
     return NULL;
 }
 
-static size_t claim_bytes(struct slice key, struct slice client) {
-    return sizeof(struct claim) + TXN_REQUEST_ID_BYTES_MAX + client.len +
-           sizeof(struct txn_wait_queue) + key.len;
+static struct slice key_of(const struct claim *claim) {
+    return claim_is_of_interval(claim) ? claim->start : claim->waiter.queue->by_key.key;
+}
+
+static struct txn_wait_table *table_of(const struct range_replica *replica, struct slice end) {
+    return end.len > 0 ? &replica->lock_waits->intervals : &replica->lock_waits->claims;
+}
+
+static struct slice queue_key_of(struct slice key, struct slice end) {
+    return end.len > 0 ? RANGE_INTERVAL_QUEUE_KEY : key;
+}
+
+/* Empty `end`: that of the key alone. */
+static struct claim *find_own(const struct range_replica *replica, const struct txn_id *id,
+                              struct slice key, struct slice end) {
+    if (end.len > 0) return range_interval_claims_find(replica, id, key, end);
+    return find_claim(txn_wait_find(&replica->lock_waits->claims, key), id);
+}
+
+/* NULL: it is the claim's turn. */
+static const struct claim *obstacle_of(const struct range_replica *replica,
+                                       const struct claim *claim) {
+    if (claim->granted) return NULL;
+    if (claim_is_of_interval(claim))
+        return range_interval_claims_obstacle(claim, replica->worker->now_us);
+    return txn_waiter_holds(&claim->waiter) ? NULL : holder_of(claim->waiter.queue);
+}
+
+static size_t claim_bytes(const struct claim *claim) {
+    return sizeof(*claim) + TXN_REQUEST_ID_BYTES_MAX + claim->client.len +
+           sizeof(struct txn_wait_queue) + key_of(claim).len + claim->end.len;
 }
 
 /* Writes get half of it. One without a claim tries again, but a transaction would fail. */
@@ -87,38 +106,46 @@ static bool has_room_for(const struct range_store *store, const struct txn_wait_
     return queue->length < RANGE_CLAIMS_PER_KEY_MAX && writes <= RANGE_CLAIMS_PER_KEY_MAX / 2;
 }
 
+static struct slice keep(uint8_t **next, struct slice bytes) {
+    const struct slice kept = slice_make(*next, bytes.len);
+    if (bytes.len > 0) memcpy(*next, bytes.data, bytes.len);
+    *next += bytes.len;
+    return kept;
+}
+
 static struct claim *add_claim(struct range_replica *replica, struct slice key,
                                const struct range_request *request) {
     const struct range_claim *asked = request->claim;
-    const struct slice client = request->client;
+    const struct slice start = asked->end.len > 0 ? key : SLICE_EMPTY;
     struct range_replica_lock_waits *waits = replica->lock_waits;
     struct range_worker *worker = replica->worker;
-    struct claim *claim = memory_alloc(sizeof(*claim) + asked->request_id.len + client.len);
+    struct claim *claim = memory_alloc(sizeof(*claim) + asked->request_id.len +
+                                       request->client.len + start.len + asked->end.len);
+    uint8_t *next = claim->bytes;
     *claim = (struct claim){.id = id_of(asked),
                             .age = asked->age,
                             .for_write = asked->for_write,
-                            .since_us = worker->now_us,
-                            .request_id = {claim->bytes, asked->request_id.len},
-                            .client = {claim->bytes + asked->request_id.len, client.len}};
-    memcpy(claim->bytes, asked->request_id.data, asked->request_id.len);
-    if (client.len > 0) memcpy(claim->bytes + asked->request_id.len, client.data, client.len);
+                            .since_us = worker->now_us};
+    claim->request_id = keep(&next, asked->request_id);
+    claim->client = keep(&next, request->client);
+    claim->start = keep(&next, start);
+    claim->end = keep(&next, asked->end);
     list_init(&claim->in_expiring);
-    txn_wait_join(&waits->claims, &claim->waiter, key,
+    txn_wait_join(table_of(replica, claim->end), &claim->waiter, queue_key_of(key, claim->end),
                   (uint64_t)((int64_t)INT32_MAX - asked->priority));
     if (list_empty(&waits->behind_claims.in_worker))
         list_push_back(&worker->lock_waits->behind_claims, &waits->behind_claims.in_worker);
-    atomic_fetch_add(&worker->store->claim_bytes, claim_bytes(key, client));
+    atomic_fetch_add(&worker->store->claim_bytes, claim_bytes(claim));
     metric_add(&metric_range_update_claims, 1);
     return claim;
 }
 
 static void remove_claim(struct range_replica *replica, struct claim *claim) {
-    struct slice key = claim->waiter.queue->by_key.key;
-    atomic_fetch_sub(&replica->worker->store->claim_bytes, claim_bytes(key, claim->client));
-    range_contention_forget_claim(replica, key, &claim->id);
+    atomic_fetch_sub(&replica->worker->store->claim_bytes, claim_bytes(claim));
+    range_contention_forget_claim(replica, key_of(claim), &claim->id);
     metric_add(&metric_range_update_claims, -1);
     /* wake() finds the next holder, after the writes that pass before it. */
-    (void)txn_wait_leave(&replica->lock_waits->claims, &claim->waiter);
+    (void)txn_wait_leave(table_of(replica, claim->end), &claim->waiter);
     list_remove(&claim->in_expiring);
     memory_free(claim);
 }
@@ -133,13 +160,16 @@ static struct claim *touch(struct range_replica *replica, struct slice key,
                            const struct range_request *request) {
     const struct range_claim *asked = request->claim;
     const struct txn_id id = id_of(asked);
-    const struct txn_wait_queue *queue = txn_wait_find(&replica->lock_waits->claims, key);
-    struct claim *claim = find_claim(queue, &id);
+    const struct txn_wait_queue *queue =
+        txn_wait_find(table_of(replica, asked->end), queue_key_of(key, asked->end));
+    struct claim *claim = find_own(replica, &id, key, asked->end);
     bool adds = asked->action == RANGE_CLAIM_ACQUIRE || asked->action == RANGE_CLAIM_RENEW;
     if (!claim && adds && has_room_for(replica->worker->store, queue, asked))
         claim = add_claim(replica, key, request);
     if (!claim) return NULL;
-    if (txn_waiter_holds(&claim->waiter)) grant(replica, claim);
+    if (asked->action == RANGE_CLAIM_ACQUIRE) claim->holds_others = asked->holds_others;
+    const bool has_gone_on = claim_is_of_interval(claim) && asked->action == RANGE_CLAIM_RENEW;
+    if (has_gone_on || !obstacle_of(replica, claim)) grant(replica, claim);
     claim->expires_us = replica->worker->now_us + RANGE_CLAIM_TTL_US;
     list_remove(&claim->in_expiring);
     list_push_back(&replica->lock_waits->expiring, &claim->in_expiring);
@@ -182,14 +212,17 @@ static void send_back(struct range_pending *pending) {
     range_pending_refuse_text(pending, RANGE_REPLY_LOCKED, range_item_bytes(pending->lock));
 }
 
+static struct txn_lock lock_of(const struct claim *holder) {
+    return (struct txn_lock){.key = key_of(holder),
+                             .kind = TXN_LOCK_READ,
+                             .id = holder->id,
+                             .anchor = holder->request_id,
+                             .part = holder->request_id};
+}
+
 /* Writes stand before claims, so they pass between one holder and the next. */
-static void wait(struct range_pending *pending, const struct claim *holder, bool may_wait) {
+static void wait(struct range_pending *pending, struct txn_lock lock, bool may_wait) {
     struct list_node *waiting = &pending->replica->lock_waits->behind_claims.requests;
-    const struct txn_lock lock = {.key = holder->waiter.queue->by_key.key,
-                                  .kind = TXN_LOCK_READ,
-                                  .id = holder->id,
-                                  .anchor = holder->request_id,
-                                  .part = holder->request_id};
     struct buf detail = {0};
     txn_lock_encode(&detail, &lock);
     bool has_room = range_pending_begin_wait(pending, slice_from_buf(&detail));
@@ -224,18 +257,44 @@ static uint64_t patience_us(const struct range_pending *pending) {
     return is_patient && has_time ? LONG_PATIENCE_US : RANGE_CLAIM_PATIENCE_US;
 }
 
+/* The claim with the id `waiter` that has met this lock. NULL: it is gone. */
+static struct claim *find_waiter(const struct range_replica *replica, const struct txn_lock *met,
+                                 struct slice waiter) {
+    struct txn_id id;
+    ASSERT_CMP(waiter.len, ==, sizeof(id.bytes));
+    memcpy(id.bytes, waiter.data, waiter.len);
+    return find_own(replica, &id, met->key, met->age == AGE_OF_INTERVALS ? met->part : SLICE_EMPTY);
+}
+
+/* The claim of a waiting request, if its turn has come. */
+static struct claim *find_turn(const struct range_pending *pending, const struct txn_lock *met) {
+    const struct range_replica *replica = pending->replica;
+    if (met->age == AGE_OF_INTERVALS) {
+        struct claim *claim = find_waiter(replica, met, pending->bytes);
+        return claim && !obstacle_of(replica, claim) ? claim : NULL;
+    }
+    const struct txn_wait_queue *queue = txn_wait_find(&replica->lock_waits->claims, met->key);
+    struct claim *holder = queue ? holder_of(queue) : NULL;
+    return holder && slice_equal(pending->bytes, slice_make(&holder->id, sizeof(holder->id)))
+               ? holder
+               : NULL;
+}
+
+static bool keeps_writes_out(const struct range_replica *replica, struct slice key) {
+    const struct txn_wait_queue *queue = txn_wait_find(&replica->lock_waits->claims, key);
+    return queue && excludes_writes(holder_of(queue));
+}
+
 static void wake(struct range_replica *replica) {
     LIST_FOR_EACH_SAFE (link, &replica->lock_waits->behind_claims.requests) {
         struct range_pending *pending = range_pending_of(link);
-        const struct txn_wait_queue *queue =
-            txn_wait_find(&replica->lock_waits->claims, range_pending_awaited(pending).key);
-        struct claim *holder = queue ? holder_of(queue) : NULL;
+        const struct txn_lock met = range_pending_awaited(pending);
         bool claims = pending->state == RANGE_PENDING_CLAIM;
-        if (!claims && !(holder && excludes_writes(holder))) {
+        struct claim *next = claims ? find_turn(pending, &met) : NULL;
+        if (!claims && !keeps_writes_out(replica, met.key)) {
             write_again(pending);
-        } else if (claims && holder &&
-                   slice_equal(pending->bytes, slice_make(&holder->id, sizeof(holder->id)))) {
-            grant(replica, holder);
+        } else if (next) {
+            grant(replica, next);
             answer(pending, RANGE_CLAIM_HELD);
         } else if (replica->worker->now_us >= pending->admitted_us + patience_us(pending) ||
                    (!claims && range_pending_near_deadline(pending))) {
@@ -246,16 +305,11 @@ static void wake(struct range_replica *replica) {
 
 /* ---- claims ---- */
 
-static bool outranks(const struct claim *claim, const struct claim *other) {
-    if (claim->waiter.rank != other->waiter.rank) return claim->waiter.rank < other->waiter.rank;
-    if (claim->age != other->age) return claim->age < other->age;
-    return memcmp(&claim->id, &other->id, sizeof(claim->id)) < 0;
-}
-
 static void wait_or_give_way(struct range_pending *pending, const struct claim *claim,
                              bool holds_others) {
-    const struct claim *holder = holder_of(claim->waiter.queue);
-    if (holds_others && holder->blocked && outranks(holder, claim)) {
+    const struct claim *holder = obstacle_of(pending->replica, claim);
+    struct txn_lock met = lock_of(holder);
+    if (holds_others && holder->blocked && claim_outranks(holder, claim)) {
         metric_add(&metric_range_update_deadlocks_total, 1);
         answer(pending, RANGE_CLAIM_DEADLOCK);
         return;
@@ -268,7 +322,12 @@ static void wait_or_give_way(struct range_pending *pending, const struct claim *
         claim->since_us < pending->admitted_us ? claim->since_us : pending->admitted_us;
     pending->holds_nothing =
         !holds_others && pending->position == 0 && (!claim->for_write || pending->sleepers > 0);
-    wait(pending, holder, true);
+    if (claim_is_of_interval(claim)) {
+        met.age = AGE_OF_INTERVALS;
+        met.key = claim->start;
+        met.part = claim->end;
+    }
+    wait(pending, met, true);
 }
 
 static void acquire(struct range_pending *pending, const struct range_request *request) {
@@ -337,20 +396,30 @@ void range_update_locks_write(struct range_pending *pending, const struct txn_co
     if (!holder)
         range_propose_enqueue(pending);
     else
-        wait(pending, holder, !command->part && !range_pending_near_deadline(pending));
+        wait(pending, lock_of(holder), !command->part && !range_pending_near_deadline(pending));
 }
 
 /* ---- for operators ---- */
 
-bool range_update_locks_holder(const struct range_replica *replica, struct slice key,
-                               struct range_claim_holder *ret_holder) {
-    const struct txn_wait_queue *queue = txn_wait_find(&replica->lock_waits->claims, key);
-    if (!queue) return false;
-    const struct claim *claim = holder_of(queue);
+static const struct claim *find_holder(const struct range_replica *replica,
+                                       const struct txn_lock *met, struct slice waiter) {
+    if (met->age == AGE_OF_INTERVALS) {
+        const struct claim *claim = find_waiter(replica, met, waiter);
+        return claim ? obstacle_of(replica, claim) : NULL;
+    }
+    const struct txn_wait_queue *queue = txn_wait_find(&replica->lock_waits->claims, met->key);
+    return queue ? holder_of(queue) : NULL;
+}
+
+bool range_update_locks_holder(const struct range_replica *replica, const struct txn_lock *met,
+                               struct slice waiter, struct range_claim_holder *ret_holder) {
+    const struct claim *claim = find_holder(replica, met, waiter);
+    if (!claim) return false;
     const uint64_t now_us = replica->worker->now_us;
     *ret_holder = (struct range_claim_holder){
         .id = claim->id,
-        .request_id = claim->request_id,
+        .anchor = claim_is_of_interval(claim) ? claim->start : claim->request_id,
+        .is_interval = claim_is_of_interval(claim),
         .client = claim->client,
         .is_transaction = !claim->for_write,
         .waits = claim->blocked,
@@ -358,13 +427,9 @@ bool range_update_locks_holder(const struct range_replica *replica, struct slice
     return true;
 }
 
-struct slice range_update_locks_client(const struct range_replica *replica, struct slice key,
-                                       struct slice id) {
-    struct txn_id wanted;
-    ASSERT_CMP(id.len, ==, sizeof(wanted.bytes));
-    memcpy(wanted.bytes, id.data, id.len);
-    const struct claim *claim =
-        find_claim(txn_wait_find(&replica->lock_waits->claims, key), &wanted);
+struct slice range_update_locks_client(const struct range_replica *replica,
+                                       const struct txn_lock *met, struct slice waiter) {
+    const struct claim *claim = find_waiter(replica, met, waiter);
     return claim ? claim->client : SLICE_EMPTY;
 }
 
@@ -385,5 +450,6 @@ void range_update_locks_drop(struct range_replica *replica, enum range_reply_cod
     range_pending_refuse_all(&replica->lock_waits->behind_claims.requests, code);
     expire(replica, UINT64_MAX);
     txn_wait_table_done(&replica->lock_waits->claims);
+    txn_wait_table_done(&replica->lock_waits->intervals);
     list_remove(&replica->lock_waits->behind_claims.in_worker);
 }

@@ -1,9 +1,14 @@
 /* The intervals that transactions have locked through this router. A SCAN with a claim reads
- * nothing, but says what becomes of the fence (router/bulk.h) around its interval:
+ * nothing, but says what becomes of the lock on its interval. That lock is a claim, which keeps out
+ * other locked scans (interval_claims.h), and then a fence, which keeps out writes (router/bulk.h).
  *
- *   ACQUIRE   raises it, and is answered when it stands
- *   RENEW     keeps it for RANGE_CLAIM_TTL_US more, and raises one that this router lacks
- *   RELEASE   lowers all fences of the claim, whatever the bounds
+ *   ACQUIRE   takes both, and is answered without a row when the fence stands. Before that it may
+ *             get one row, whose version is WAITING or DEADLOCK (enum range_claim_answer).
+ *   RENEW     keeps both for RANGE_CLAIM_TTL_US more, and takes what this router lacks at once
+ *   RELEASE   ends all locks of the transaction, whatever the bounds
+ *
+ * A library of release 0.7.0 takes any answer for the lock, and renews it. It so gets its fence,
+ * and waits for another locked scan only for a while.
  *
  * So a holder may turn to another router, and its fences fall soon after it has gone. */
 #include "base/log.h"
@@ -14,22 +19,27 @@
 #include "router/bulk.h"
 #include "router/claims/interval_set.h"
 #include "router/coordinator/internal.h"
+#include "router/coordinator/interval_claims.h"
 #include "txn/reserved.h"
 
 #define ARENA_BLOCK_BYTES 512U
 /* A new holder lets the writes go first that wait for earlier ones, for so long at most. */
 #define YIELD_US 1000000U
 
-/* It lives until its fence is down. */
+/* A waiter keeps its place between an answer and its next ACQUIRE, for so long at most. */
+#define RETURN_US (2 * (uint64_t)RANGE_CLAIM_RENEW_US)
+
+/* Its claim is being acquired, or else it has a fence. It lives until that is down. */
 struct interval_lock {
     struct list_node link; /* coordinator.interval_locks */
     struct router_coordinator *coordinator;
+    struct interval_claim claim;
     struct router_fence fence;
     struct arena arena;
-    struct slice user, request_id;
-    uint64_t age;
     struct txn_guard interval;
     struct router_callback acquirer; /* zeroed: no ACQUIRE awaits its answer */
+    uint64_t asked_us, deadline_us;  /* of that ACQUIRE */
+    bool is_released;
 };
 
 static struct interval_lock *lock_at(const struct list_node *link) {
@@ -53,14 +63,23 @@ static void on_standing(void *ctx) {
     answer(acquirer, ROUTER_OK, SLICE_EMPTY);
 }
 
-/* A fence changes nothing, so its outcome is never unknown. */
-static void on_down(void *ctx, const struct router_reply *reply) {
-    struct interval_lock *lock = ctx;
+/* Of a lock without a fence. Returns the acquirer, for the caller to answer. */
+static struct router_callback lock_free(struct interval_lock *lock, bool releases) {
     const struct router_callback acquirer = lock->acquirer;
     list_remove(&lock->link);
     lock->coordinator->interval_lock_count--;
+    interval_claim_end(&lock->claim, releases);
     arena_done(&lock->arena);
     memory_free(lock);
+    return acquirer;
+}
+
+/* The claim of a lock that lapses is not released: its holder may have turned to another router. A
+ * fence changes nothing, so its outcome is never unknown. */
+static void on_down(void *ctx, const struct router_reply *reply) {
+    struct interval_lock *lock = ctx;
+    const bool has_failed = lock->acquirer.done && reply->code != ROUTER_OK;
+    const struct router_callback acquirer = lock_free(lock, has_failed || lock->is_released);
     if (!acquirer.done) return;
     if (reply->code == ROUTER_OK)
         answer(acquirer, ROUTER_UNAVAILABLE, SLICE_LITERAL("the lock was withdrawn"));
@@ -83,18 +102,101 @@ static struct txn_guard interval_of(const struct router_request *scan) {
 
 /* The anchor lies in the interval, so the label needs no further permission. An interval that has
  * no room for it is anchored at its start. */
-static void make_anchor(struct interval_lock *lock, const struct router_request *scan,
-                        struct buf *anchor) {
-    const struct range_claim_id holder = range_claim_id_of(scan->claim);
-    const struct range_fence_label label = {
-        .start = lock->interval.key,
-        .client = range_client_name_encode(account_caller(scan->account), &lock->arena),
-        .holder = slice_make(&holder, sizeof(holder))};
+static void make_anchor(const struct interval_lock *lock, struct buf *anchor) {
+    const struct range_claim_id holder = range_claim_id_of(&lock->claim.pieces.claim);
+    const struct range_fence_label label = {.start = lock->interval.key,
+                                            .client = lock->claim.pieces.claim.client,
+                                            .holder = slice_make(&holder, sizeof(holder))};
     range_fence_label_encode(anchor, &label);
     if (anchor->len > TXN_KEY_BYTES_MAX ||
         slice_compare(slice_from_buf(anchor), lock->interval.end) >= 0)
         buf_assign(anchor, lock->interval.key);
 }
+
+/* Those writes may be waiting for a transaction that holds locks already. 0: it does not yield. */
+static uint64_t yields_until_us(const struct interval_lock *lock) {
+    const uint64_t now_us = lock->coordinator->router->now_us;
+    if (!lock->acquirer.done || lock->claim.holds_others) return 0;
+    const uint64_t left_us = lock->deadline_us - min_u64(lock->deadline_us, now_us);
+    return now_us + min_u64(left_us / 2, YIELD_US);
+}
+
+static void raise_fence(struct interval_lock *lock) {
+    struct buf anchor = {0};
+    lock->fence.yields_until_us = yields_until_us(lock);
+    make_anchor(lock, &anchor);
+    struct txn_guard guards[] = {{.kind = TXN_GUARD_UNCHANGED, .key = slice_from_buf(&anchor)},
+                                 lock->interval};
+    const struct txn_command command = {.guard_count = 2, .guards = guards};
+    const uint64_t lapse_us = lock->coordinator->router->now_us + RANGE_CLAIM_TTL_US;
+    const struct router_request request = {
+        .op = ROUTER_WRITE,
+        .user = lock->claim.user,
+        .command = &command,
+        .narrowed = true,
+        .is_admitted = lock->claim.holds_others || !lock->acquirer.done,
+        .deadline_us = lock->acquirer.done ? lock->deadline_us : lapse_us};
+    router_coordinator_submit_fence(lock->coordinator, &request, &lock->fence);
+    buf_done(&anchor);
+}
+
+/* ---- waiting for other locked scans ---- */
+
+static bool is_of(const struct interval_lock *lock, const struct range_claim *claim,
+                  struct slice user) {
+    const struct range_claim *own = &lock->claim.pieces.claim;
+    return own->age == claim->age && slice_equal(own->request_id, claim->request_id) &&
+           slice_equal(lock->claim.user, user);
+}
+
+/* Leaders find deadlocks by knowing which holders are blocked. */
+static void notify_other_locks(const struct interval_lock *lock, enum range_claim_action action) {
+    if (!lock->claim.holds_others) return;
+    LIST_FOR_EACH (link, &lock->coordinator->interval_locks) {
+        struct interval_lock *other = lock_at(link);
+        if (other->fence.call && is_of(other, &lock->claim.pieces.claim, lock->claim.user))
+            interval_claim_notify(&other->claim, action);
+    }
+}
+
+static void answer_with_row(struct router_callback acquirer, enum range_claim_answer said) {
+    const struct range_row row = {.version = said};
+    acquirer.done(acquirer.ctx, &(struct router_reply){.row_count = 1, .rows = &row});
+}
+
+/* The acquirer asks again, which shows that it lives, and begins its time anew. */
+static void send_back_in_time(struct interval_lock *lock, uint64_t patience_us_max) {
+    const uint64_t now_us = lock->coordinator->router->now_us;
+    const struct router_callback acquirer = lock->acquirer;
+    const uint64_t time_us = lock->deadline_us - min_u64(lock->deadline_us, lock->asked_us);
+    if (!acquirer.done || now_us < lock->asked_us + min_u64(time_us / 2, patience_us_max)) return;
+    lock->acquirer = (struct router_callback){0};
+    interval_claim_set_deadline(&lock->claim, now_us + RETURN_US);
+    answer_with_row(acquirer, RANGE_CLAIM_WAITING);
+}
+
+static void on_claim(struct interval_claim *claim, enum interval_claim_news news,
+                     const struct router_reply *failure) {
+    struct interval_lock *lock = CONTAINER_OF(claim, struct interval_lock, claim);
+    if (news == INTERVAL_CLAIM_ADVANCED) {
+        send_back_in_time(lock, UINT64_MAX);
+    } else if (news == INTERVAL_CLAIM_WAITING) {
+        notify_other_locks(lock, RANGE_CLAIM_BLOCKED);
+        send_back_in_time(lock, RANGE_CLAIM_RENEW_US);
+    } else if (!lock->acquirer.done) {
+        (void)lock_free(lock, false); /* its next ACQUIRE hears the same from the leaders */
+    } else if (news == INTERVAL_CLAIM_HELD) {
+        notify_other_locks(lock, RANGE_CLAIM_UNBLOCKED);
+        raise_fence(lock);
+    } else if (news == INTERVAL_CLAIM_DEADLOCK) {
+        answer_with_row(lock_free(lock, true), RANGE_CLAIM_DEADLOCK);
+    } else {
+        const struct router_callback acquirer = lock_free(lock, true);
+        acquirer.done(acquirer.ctx, failure);
+    }
+}
+
+/* ---- the requests of transactions ---- */
 
 static struct interval_lock *lock_new(struct router_coordinator *coordinator,
                                       const struct router_request *scan) {
@@ -103,55 +205,33 @@ static struct interval_lock *lock_new(struct router_coordinator *coordinator,
     arena_init(arena, ARENA_BLOCK_BYTES);
     lock->coordinator = coordinator;
     lock->fence = (struct router_fence){.settled = on_standing, .fell = on_down, .ctx = lock};
-    lock->user = arena_copy(arena, scan->user);
-    lock->request_id = arena_copy(arena, scan->claim->request_id);
-    lock->age = scan->claim->age;
     lock->interval = interval_of(scan);
     lock->interval.key = arena_copy(arena, lock->interval.key);
     lock->interval.end = arena_copy(arena, lock->interval.end);
+    lock->claim = (struct interval_claim){
+        .router = coordinator->router,
+        .arena = arena,
+        .user = arena_copy(arena, scan->user),
+        .start = lock->interval.key,
+        .holds_others = scan->claim->holds_others,
+        .tell = on_claim,
+        .renewed_us = coordinator->router->now_us,
+        .pieces.claim = {.priority = scan->claim->priority,
+                         .age = scan->claim->age,
+                         .request_id = arena_copy(arena, scan->claim->request_id),
+                         .end = lock->interval.end,
+                         .client = range_client_name_encode(account_caller(scan->account), arena)}};
     list_init(&lock->link);
     list_push_back(&coordinator->interval_locks, &lock->link);
     coordinator->interval_lock_count++;
     return lock;
 }
 
-/* Those writes may be waiting for a transaction that holds locks already. 0: it does not yield. */
-static uint64_t yields_until_us(const struct router *router, const struct router_request *scan) {
-    if (scan->claim->action != RANGE_CLAIM_ACQUIRE || scan->claim->holds_others) return 0;
-    const uint64_t left_us = scan->deadline_us == 0
-                                 ? router->config.default_timeout_us
-                                 : scan->deadline_us - min_u64(scan->deadline_us, router->now_us);
-    return router->now_us + min_u64(left_us / 2, YIELD_US);
-}
-
-static void raise_fence(struct router_coordinator *coordinator, const struct router_request *scan,
-                        struct router_callback acquirer) {
-    struct interval_lock *lock = lock_new(coordinator, scan);
-    struct buf anchor = {0};
-    lock->acquirer = acquirer;
-    lock->fence.yields_until_us = yields_until_us(coordinator->router, scan);
-    make_anchor(lock, scan, &anchor);
-    struct txn_guard guards[] = {{.kind = TXN_GUARD_UNCHANGED, .key = slice_from_buf(&anchor)},
-                                 lock->interval};
-    const struct txn_command command = {.guard_count = 2, .guards = guards};
-    const uint64_t lapse_us = coordinator->router->now_us + RANGE_CLAIM_TTL_US;
-    const struct router_request request = {
-        .op = ROUTER_WRITE,
-        .user = scan->user,
-        .command = &command,
-        .narrowed = true,
-        .is_admitted = scan->claim->holds_others || !acquirer.done,
-        .deadline_us = acquirer.done ? scan->deadline_us : lapse_us};
-    router_coordinator_submit_fence(coordinator, &request, &lock->fence);
-    buf_done(&anchor);
-}
-
-/* ---- claims ---- */
-
-static bool is_of(const struct interval_lock *lock, const struct router_request *scan) {
-    return lock->age == scan->claim->age &&
-           slice_equal(lock->request_id, scan->claim->request_id) &&
-           slice_equal(lock->user, scan->user);
+static void withdraw(struct interval_lock *lock) {
+    if (lock->fence.call)
+        router_coordinator_lower_fence(&lock->fence);
+    else
+        on_down(lock, &(struct router_reply){.code = ROUTER_OK});
 }
 
 /* `interval` NULL: any. */
@@ -160,8 +240,9 @@ static struct interval_lock *find(const struct router_coordinator *coordinator,
                                   const struct txn_guard *interval) {
     LIST_FOR_EACH (link, &coordinator->interval_locks) {
         struct interval_lock *lock = lock_at(link);
-        if (is_of(lock, scan) && (!interval || (slice_equal(lock->interval.key, interval->key) &&
-                                                slice_equal(lock->interval.end, interval->end))))
+        if (is_of(lock, scan->claim, scan->user) &&
+            (!interval || (slice_equal(lock->interval.key, interval->key) &&
+                           slice_equal(lock->interval.end, interval->end))))
             return lock;
     }
     return NULL;
@@ -171,7 +252,7 @@ static enum router_code check_room(const struct router_coordinator *coordinator,
                                    const struct router_request *scan, struct buf *error) {
     uint32_t own_count = 0;
     LIST_FOR_EACH (link, &coordinator->interval_locks)
-        own_count += is_of(lock_at(link), scan);
+        own_count += is_of(lock_at(link), scan->claim, scan->user);
     if (own_count >= ROUTER_LOCKED_INTERVALS_MAX) {
         buf_printf(error, "a transaction can lock at most %u intervals; lock fewer, wider ones",
                    ROUTER_LOCKED_INTERVALS_MAX);
@@ -210,6 +291,19 @@ static enum router_code check(const struct router *router, const struct router_r
     return check_bounds(scan, error);
 }
 
+static void await_lock(struct interval_lock *lock, const struct router_request *scan,
+                       struct router_callback client) {
+    const struct router *router = lock->coordinator->router;
+    lock->acquirer = client;
+    lock->asked_us = router->now_us;
+    lock->deadline_us = scan->deadline_us > 0 ? scan->deadline_us
+                                              : router->now_us + router->config.default_timeout_us;
+    if (lock->claim.question)
+        interval_claim_set_deadline(&lock->claim, lock->deadline_us);
+    else
+        interval_claim_acquire(&lock->claim, lock->deadline_us);
+}
+
 /* A second ACQUIRE takes the place of one that is still under way. True: it is answered later. */
 static bool keep(struct router_coordinator *coordinator, const struct router_request *scan,
                  struct router_callback client, enum router_code *ret_code, struct buf *error) {
@@ -217,19 +311,32 @@ static bool keep(struct router_coordinator *coordinator, const struct router_req
     const struct txn_guard interval = interval_of(scan);
     if (slice_compare(interval.key, interval.end) >= 0) return false; /* no guard can name it */
     struct interval_lock *lock = find(coordinator, scan, &interval);
-    if (lock && !lock->acquirer.done) coordinator_fence_keep(&lock->fence, RANGE_CLAIM_TTL_US);
-    if (lock && (lock->fence.standing || !acquires)) return false;
-    if (lock) router_coordinator_lower_fence(&lock->fence);
+    if (lock && lock->fence.call) {
+        if (!lock->acquirer.done) coordinator_fence_keep(&lock->fence, RANGE_CLAIM_TTL_US);
+        interval_claim_notify(&lock->claim, RANGE_CLAIM_RENEW);
+        if (lock->fence.standing || !acquires) return false;
+    } else if (lock && acquires && !lock->acquirer.done) {
+        await_lock(lock, scan, client);
+        return true;
+    } else if (lock && !acquires && lock->acquirer.done) {
+        return false;
+    }
+    if (lock) withdraw(lock);
     *ret_code = check_room(coordinator, scan, error);
     if (*ret_code != ROUTER_OK) return false;
-    raise_fence(coordinator, scan, acquires ? client : (struct router_callback){0});
+    if (acquires)
+        await_lock(lock_new(coordinator, scan), scan, client);
+    else
+        raise_fence(lock_new(coordinator, scan));
     return acquires;
 }
 
 static void release(const struct router_coordinator *coordinator,
                     const struct router_request *scan) {
-    for (struct interval_lock *lock; (lock = find(coordinator, scan, NULL));)
-        router_coordinator_lower_fence(&lock->fence);
+    for (struct interval_lock *lock; (lock = find(coordinator, scan, NULL));) {
+        lock->is_released = true;
+        withdraw(lock);
+    }
 }
 
 void coordinator_submit_interval_claim(struct router_coordinator *coordinator,

@@ -71,9 +71,8 @@ struct router_txn *router_txn_new(const struct router_port *port,
     own->fingerprint = txn->once.fingerprint;
     own->idempotency_key = txn->once.key;
     txn->deadline_us = port->now_us(port->ctx) + (wrong ? 0 : own->timeout_us);
-    int32_t priority = (own->priority == TXN_PRIORITY_HIGH) - (own->priority == TXN_PRIORITY_LOW);
-    txn->locks.claim =
-        (struct range_claim){.request_id = own->request_id, .priority = priority, .age = own->age};
+    txn->locks.claim = (struct range_claim){
+        .request_id = own->request_id, .priority = router_txn_claim_priority(txn), .age = own->age};
     if (wrong) router_txn_end(txn, ROUTER_TXN_INVALID, slice_from_text(wrong));
     return txn;
 }

@@ -246,6 +246,18 @@ void router_txn_acquire(struct router_txn *txn) {
         router_txn_submit(txn, acquisition(txn), on_acquired);
 }
 
+static struct slice deadlock_text(const struct router_txn *txn) {
+    return router_txn_has_key(txn) ? SLICE_LITERAL(DEADLOCK RUN_AGAIN_UNDER_KEY)
+                                   : SLICE_LITERAL(DEADLOCK RUN_AGAIN);
+}
+
+/* A router tells of a deadline a little before it. */
+static bool is_late(const struct router_txn *txn, const struct router_reply *reply) {
+    const uint64_t now_us = txn->port.now_us(txn->port.ctx);
+    return now_us >= txn->deadline_us ||
+           (reply->code == ROUTER_TIMEOUT && now_us + RANGE_CLAIM_RENEW_US >= txn->deadline_us);
+}
+
 /* A waiter's last question runs out of time even at a healthy node. */
 static struct slice why_late(const struct router_txn *txn, const struct router_reply *reply) {
     if (txn->port.now_us(txn->port.ctx) < txn->locks.in_line_until_us)
@@ -258,8 +270,8 @@ static struct slice why_late(const struct router_txn *txn, const struct router_r
 /* Invariant 6. */
 static void take_behind_fence(struct router_txn *txn, const struct router_reply *reply) {
     const bool may_wait = router_lock_set_take(&txn->locks, &txn->port, reply);
-    const bool is_late = txn->port.now_us(txn->port.ctx) >= txn->waits_since_us + FENCED_WAIT_US;
-    if (!may_wait || (is_late && txn->locks.in_line_until_us > 0))
+    const bool has_waited = txn->port.now_us(txn->port.ctx) >= txn->waits_since_us + FENCED_WAIT_US;
+    if (!may_wait || (has_waited && txn->locks.in_line_until_us > 0))
         router_lock_set_stop_waiting(&txn->locks, &txn->port);
 }
 
@@ -270,21 +282,16 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
         take_locked_values(txn, reply);
         return;
     }
-    uint64_t now_us = txn->port.now_us(txn->port.ctx);
     if (router_txn_is_server_end(reply->reason))
         router_txn_note_ended(txn, reply->reason, reply->text);
-    /* A router tells of a deadline a little before it. */
-    else if (now_us >= txn->deadline_us ||
-             (reply->code == ROUTER_TIMEOUT && now_us + RANGE_CLAIM_RENEW_US >= txn->deadline_us))
+    else if (is_late(txn, reply))
         end_waiting(txn, ROUTER_TXN_DEADLINE, why_late(txn, reply));
     else if (reply->code != ROUTER_OK)
         end_waiting(txn, router_txn_state_of_failure(reply->code), reply->text);
     else if (txn->intervals.count > 0)
         take_behind_fence(txn, reply);
     else if (!router_lock_set_take(&txn->locks, &txn->port, reply))
-        end_waiting(txn, ROUTER_TXN_CONFLICT,
-                    router_txn_has_key(txn) ? SLICE_LITERAL(DEADLOCK RUN_AGAIN_UNDER_KEY)
-                                            : SLICE_LITERAL(DEADLOCK RUN_AGAIN));
+        end_waiting(txn, ROUTER_TXN_CONFLICT, deadlock_text(txn));
     txn->outcome.met_standby = reply->reason == REASON_STANDBY;
     router_txn_acquire(txn);
 }
@@ -304,32 +311,64 @@ static void read_locked(struct router_txn *txn) {
 
 /* ---- locked intervals ---- */
 
+static void end_without_interval(struct router_txn *txn, enum router_txn_state state,
+                                 struct slice why) {
+    struct buf text = {0};
+    txn->outcome.key = arena_copy(&txn->arena, txn->read.start);
+    buf_printf(&text, "no lock on the interval from \"%s\": ", log_bytes(txn->outcome.key));
+    buf_append(&text, why);
+    router_txn_end(txn, state, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+static void on_fenced(void *ctx, const struct router_reply *reply);
+
+/* For the interval that was added last. A leader compares this rank with those of the transaction's
+ * earlier intervals, so it is never FENCED_PRIORITY. */
+static void acquire_interval(struct router_txn *txn) {
+    struct range_claim claim = txn->locks.claim;
+    claim.action = RANGE_CLAIM_ACQUIRE;
+    claim.holds_others = txn->locks.held > 0 || txn->intervals.count > 1;
+    claim.then_read = false;
+    claim.priority = router_txn_claim_priority(txn);
+    const struct router_locked_interval *last = &txn->intervals.items[txn->intervals.count - 1];
+    router_txn_submit(txn, router_interval_request(last, &claim), on_fenced);
+}
+
 static void on_fenced(void *ctx, const struct router_reply *reply) {
     struct router_txn *txn = ctx;
     if (!router_txn_take_answer(txn)) return;
+    const bool has_row = reply->code == ROUTER_OK && reply->row_count > 0;
+    const uint64_t said = has_row ? reply->rows->version : RANGE_CLAIM_HELD;
+    /* The next answer may take that long, and then tell of the deadline. */
+    if (said == RANGE_CLAIM_WAITING)
+        txn->locks.in_line_until_us =
+            txn->port.now_us(txn->port.ctx) + 2 * (uint64_t)RANGE_CLAIM_RENEW_US;
     if (router_txn_is_server_end(reply->reason)) {
         router_txn_note_ended(txn, reply->reason, reply->text);
-    } else if (router_txn_goes_on(txn) && reply->code != ROUTER_OK) {
-        struct buf text = {0};
-        txn->outcome.key = arena_copy(&txn->arena, txn->read.start);
+    } else if (is_late(txn, reply)) {
+        end_without_interval(txn, ROUTER_TXN_DEADLINE, why_late(txn, reply));
+    } else if (reply->code != ROUTER_OK) {
         txn->outcome.met_standby = reply->reason == REASON_STANDBY;
-        buf_printf(&text, "no lock on the interval from \"%s\": ", log_bytes(txn->outcome.key));
-        buf_append(&text, reply->text);
-        router_txn_end(txn, router_txn_state_of_failure(reply->code), slice_from_buf(&text));
-        buf_done(&text);
+        end_without_interval(txn, router_txn_state_of_failure(reply->code), reply->text);
+    } else if (said == RANGE_CLAIM_DEADLOCK) {
+        end_without_interval(txn, ROUTER_TXN_CONFLICT, deadlock_text(txn));
+    } else if (said == RANGE_CLAIM_WAITING) {
+        acquire_interval(txn);
+        return;
     }
+    txn->locks.in_line_until_us = 0;
     read_locked(txn);
 }
 
-/* The interval counts as one key, and so does the pass that its commit needs. NULL: the transaction
- * has ended. */
-static const struct router_locked_interval *add_interval(struct router_txn *txn) {
+/* The interval counts as one key, and so does the pass that its commit needs. False: the
+ * transaction has ended. */
+static bool add_interval(struct router_txn *txn) {
     const struct router_request *scan = &txn->read;
     if (!router_txn_charge(txn, scan->start.len + scan->end.len, false) ||
         (txn->intervals.count == 0 && !router_txn_charge(txn, scan->start.len, false)))
-        return NULL;
-    const struct router_locked_interval *added =
-        router_interval_set_add(&txn->intervals, &txn->arena, scan);
+        return false;
+    const bool added = router_interval_set_add(&txn->intervals, &txn->arena, scan) != NULL;
     if (!added)
         router_txn_end(txn, ROUTER_TXN_TOO_LARGE,
                        SLICE_LITERAL("a transaction can lock at most 16 intervals; lock a wider "
@@ -338,19 +377,12 @@ static const struct router_locked_interval *add_interval(struct router_txn *txn)
 }
 
 static void lock_interval(struct router_txn *txn) {
-    const bool holds_others = router_txn_holds_locks(txn);
     const bool is_new =
         router_txn_is_open(txn) && !router_interval_set_find(&txn->intervals, &txn->read);
-    const struct router_locked_interval *added = is_new ? add_interval(txn) : NULL;
-    if (!added) {
+    if (is_new && add_interval(txn))
+        acquire_interval(txn);
+    else
         read_locked(txn);
-        return;
-    }
-    struct range_claim claim = txn->locks.claim;
-    claim.action = RANGE_CLAIM_ACQUIRE;
-    claim.holds_others = holds_others;
-    claim.then_read = false;
-    router_txn_submit(txn, router_interval_request(added, &claim), on_fenced);
 }
 
 /* ---- either kind ---- */

@@ -11,8 +11,10 @@
  *    of it count as one key, and so do pages that join. Nothing else is given back.
  * 5. The anchor depends on the request id alone, or on the scope, so all attempts meet at one
  *    record (txn/attempt.h). The id is final once anything was sent.
- * 6. One that has locked an interval waits for nobody for long, since anybody may be waiting at its
- *    fence. Its commit passes fences and locks for update (txn/locks/fence.h). */
+ * 6. One that has locked an interval waits for no key for long, since anybody may be waiting at its
+ *    fence. Its commit passes fences and locks for update (txn/locks/fence.h). It does wait for
+ *    other intervals, where leaders see the deadlocks (range/locks/interval_claims.c).
+ * 7. All pages of a scan show the writes of one moment, that of its first page. */
 #ifndef FLOTILLA_ROUTER_INTERACTIVE_STATE_H
 #define FLOTILLA_ROUTER_INTERACTIVE_STATE_H
 
@@ -81,6 +83,11 @@ static inline bool router_txn_has_key(const struct router_txn *txn) {
 
 static inline bool router_txn_holds_locks(const struct router_txn *txn) {
     return txn->locks.held > 0 || txn->intervals.count > 0;
+}
+
+static inline int32_t router_txn_claim_priority(const struct router_txn *txn) {
+    const enum txn_priority priority = txn->options.priority;
+    return (priority == TXN_PRIORITY_HIGH) - (priority == TXN_PRIORITY_LOW);
 }
 
 static inline bool router_txn_is_server_end(enum reason reason) {

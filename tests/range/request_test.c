@@ -324,6 +324,37 @@ Test(range_request, refuses_what_it_does_not_know) {
     arena_done(&arena);
 }
 
+static enum status decode_claim_with_end(struct slice end, bool for_write) {
+    struct slice key = text("k");
+    const struct range_claim claim = {
+        .action = RANGE_CLAIM_ACQUIRE, .for_write = for_write, .request_id = key, .end = end};
+    struct range_request request = {
+        .kind = RANGE_GET, .key_count = 1, .keys = &key, .claim = &claim};
+    struct buf frame = {0};
+    struct arena arena = {0};
+    struct decoder calls;
+    struct slice call;
+    range_frame_begin(&frame);
+    range_request_encode(&frame, &request);
+    cr_assert_eq(range_frame_open(slice_from_buf(&frame), &calls), STATUS_OK);
+    cr_assert(range_frame_next(&calls, &call));
+    const enum status status = range_request_decode(call, &arena, &request);
+    cr_assert(status != STATUS_OK ||
+              (slice_equal(request.claim->end, end) && slice_equal(*request.keys, key)));
+    buf_done(&frame);
+    arena_done(&arena);
+    return status;
+}
+
+Test(range_request, claim_of_an_interval_has_an_end_of_any_length_of_a_key) {
+    static const uint8_t end[TXN_KEY_BYTES_MAX + 1];
+    for (size_t len = 0; len <= sizeof(end); len++) {
+        cr_assert_eq(decode_claim_with_end(slice_make(end, len), false) == STATUS_OK,
+                     len < sizeof(end));
+        cr_assert_eq(decode_claim_with_end(slice_make(end, len), true) == STATUS_OK, len == 0);
+    }
+}
+
 static void encode_replies(struct buf *frame, const struct range_descriptor *descriptor) {
     struct range_row rows[] = {{text("k1"), text("v1"), 5}, {text("k2"), SLICE_EMPTY, 0}};
     txn_amount numbers[] = {-1, 2};

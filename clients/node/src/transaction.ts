@@ -60,8 +60,8 @@ export interface TransactionScanOptions extends ScanOptions {
   /** It causes no conflict: the transaction commits even if what it showed has changed. */
   snapshot?: boolean;
   /**
-   * It keeps writers out of the whole span until the transaction ends, and shows the newest values.
-   * That needs the permission to write the span.
+   * It keeps writers and other locked scans out of the whole span until the transaction ends, and
+   * shows the newest values. That needs the permission to write the span.
    */
   lock?: boolean;
 }
@@ -382,8 +382,9 @@ export class Transaction {
   }
 
   /**
-   * The rows of a prefix or an interval, without those that the transaction deletes meanwhile. A
-   * scan that is left early conflicts only up to the last row that was taken.
+   * The rows of a prefix or an interval, without those that the transaction deletes meanwhile. It
+   * shows nothing that the transaction puts after the first row. A scan that is left early
+   * conflicts only up to the last row that was taken.
    */
   scan(span: Span, options: TransactionScanOptions = {}): Scan {
     checkCount("txn.scan", arguments, 2);

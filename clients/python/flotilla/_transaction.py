@@ -179,10 +179,11 @@ class AsyncTransaction(BufferedWrites):
              lock: bool = False) -> AsyncScan:
         """The rows with a prefix, or from `start` up to but not including `end`. It goes on `after`
         a key, in its direction. If you stop early, it conflicts only up to the last row taken.
+        It shows nothing that the transaction puts after the first row, and skips what that deletes.
 
-        With `snapshot`, it causes no conflict. With `lock`, it keeps writers out of its whole
-        interval until the transaction ends, and shows the newest values. That needs the permission
-        to write the interval."""
+        With `snapshot`, it causes no conflict. With `lock`, it keeps writers and other locked scans
+        out of its whole interval until the transaction ends, and shows the newest values. That
+        needs the permission to write the interval."""
         first, last = to_span(prefix, start, end)
         step = kv.TransactRequest(
             scan=kv.ScanRequest(start=first, end=last, reverse=to_flag(reverse),

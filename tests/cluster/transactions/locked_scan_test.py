@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""A scan with `lock` keeps writers out of its interval, so a long job commits beside them. `job`
-may write under kv/ and index/, and only read elsewhere."""
+"""A scan with `lock` keeps writers out of its interval, so a long job commits beside them. Such
+scans wait for each other. `job` may write under kv/ and index/, and only read elsewhere."""
 
 # Takes about 10 s.
 
@@ -173,6 +173,60 @@ class LockedScan(unittest.TestCase):
         indexed = [key for key, value in self.read(b"index", version).items() if value == b"row"]
         self.assertEqual(collections.Counter(indexed), collections.Counter(
             b"index/%s/%s" % (value[1:], key) for key, value in self.read(b"kv", version).items()))
+
+    def behind(self, start: bytes, end: bytes, waiter: Job) -> Future[Any]:
+        """Returns once the waiter is seen to wait for that lock."""
+        locking = self.pool.submit(waiter.lock, start, end)
+        wait_until("the scan waits", lambda: locking.done() or any(
+            each["in_interval"] for each in self.waits()["blockers"]), PATIENCE_S)
+        return locking
+
+    def job(self) -> Job:
+        return self.enterContext(Job(self.channels["job"]))
+
+    def test_scans_that_share_only_their_last_range_take_turns(self) -> None:
+        first, second = self.job(), self.job()
+        first.lock(b"kv/1999")
+        locking = self.behind(b"kv/", b"kv0", second)
+        self.write({KEYS[0]: b"a waiter stops no write"})
+        self.assertFalse(locking.done())
+        self.assertEqual(first.commit({KEYS[-1]: b"first"}).state, kv.Outcome.COMMITTED)
+        locking.result(PATIENCE_S)
+        self.assertEqual(second.rows()[KEYS[-1]], b"first")
+        self.assertEqual(second.commit({KEYS[-1]: b"second"}).state, kv.Outcome.COMMITTED)
+
+    def test_of_opposite_orders_the_younger_gives_way(self) -> None:
+        low, high = (b"kv/", b"kv/0700"), (b"kv/1200", b"kv0")
+        older, younger = self.job(), self.job()
+        older.lock(*low)
+        younger.lock(*high)
+        giving_way = self.behind(*low, younger)
+        self.assertEqual(older.lock(*high).outcome.state, kv.Outcome.OPEN)
+        self.assertEqual(giving_way.result(PATIENCE_S).outcome.state, kv.Outcome.CONFLICT)
+        self.assertEqual(older.commit({KEYS[0]: b"older"}).state, kv.Outcome.COMMITTED)
+
+    def test_a_holder_gets_past_the_locked_key_of_a_waiter(self) -> None:
+        holder, waiter = self.job(), self.job()
+        key = {"get": kv.GetRequest(key=b"index/key"), "for_update": True}
+        holder.lock()
+        waiter.ask(**key)
+        locking = self.behind(b"kv/", b"kv0", waiter)
+        holder.ask(**key)
+        self.assertEqual(holder.commit({b"index/key": b"holder"}).state, kv.Outcome.COMMITTED)
+        self.assertEqual(locking.result(PATIENCE_S).outcome.state, kv.Outcome.OPEN)
+        self.assertEqual(waiter.commit({b"index/key": b"waiter"}).state, kv.Outcome.CONFLICT)
+
+    def test_the_token_of_a_page_keeps_later_writes_out_of_the_scan(self) -> None:
+        txn = self.job()
+        scan = kv.ScanRequest(start=b"kv/", end=b"kv0", row_limit=1)
+        scan.page_token = txn.ask(scan=scan).read.scan.next_page_token
+        txn.ask(write=puts({KEYS[1]: b"late"}))
+        for page, value in ((txn.ask(scan=scan).read.scan, b"0"),
+                            (self.job().ask(scan=scan).read.scan, b"0"),
+                            (self.call("Scan", scan, kv.ScanResponse), b"0"),
+                            (txn.ask(scan=kv.ScanRequest(start=KEYS[1], end=b"kv0")).read.scan,
+                             b"late")):
+            self.assertEqual((page.rows[0].key, page.rows[0].value), (KEYS[1], value))
 
     def test_an_operator_sees_the_holder_and_ends_it(self) -> None:
         txn, write, told = self.hold_up_a_write()

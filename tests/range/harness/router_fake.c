@@ -300,6 +300,8 @@ static void serve_as_leader(struct fake *fake, struct fake_range *range,
         read_keys(fake, request, reply);
         for (uint32_t i = 0; request->claim && i < reply->row_count; i++)
             reply->rows[i] = (struct range_row){.version = RANGE_CLAIM_HELD}; /* and lost at once */
+        if (request->claim && fake->on_claim)
+            reply->rows->version = fake->on_claim(request->claim, request->keys[0]);
         break;
     case RANGE_SCAN:
         scan_rows(fake, request, reply);

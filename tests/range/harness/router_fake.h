@@ -84,6 +84,8 @@ struct fake {
     void (*on_evaluated)(void *ctx, const struct txn_command *command,
                          const struct txn_outcome *outcome);
     void *evaluated_ctx;
+    /* Answers for the first key of each claim. NULL: all are held. */
+    enum range_claim_answer (*on_claim)(const struct range_claim *claim, struct slice key);
 };
 
 void fake_init(struct fake *fake, uint64_t seed);

@@ -1,5 +1,6 @@
 /* Locks for update at a real range. Transactions are letters; the earlier one is older. */
 #include <criterion/criterion.h>
+#include <ctype.h>
 
 #include "base/log.h"
 #include "range/limits.h"
@@ -153,4 +154,97 @@ Test(range_update_locks, queue_is_bounded) {
             .action = RANGE_CLAIM_ACQUIRE, .age = i, .request_id = SLICE_LITERAL("crowd")});
     cr_assert_eq(code_of(calls[call_count - 1]), RANGE_REPLY_OK);
     cr_assert_eq(code_of(say("a", RANGE_CLAIM_ACQUIRE)), RANGE_REPLY_BUSY);
+}
+
+/* ---- intervals ---- */
+
+/* The bounds are two letters. A capital letter for `who` is the same transaction, with other locks.
+ */
+static struct cluster_call *say_of(char who, const char *bounds, enum range_claim_action action) {
+    const char id = (char)tolower(who);
+    struct slice start = slice_make(bounds, 1);
+    const struct range_claim claim = {.action = action,
+                                      .holds_others = who != id,
+                                      .priority = id == 'z',
+                                      .age = (uint64_t)id,
+                                      .request_id = slice_make(&id, 1),
+                                      .end = slice_make(bounds + 1, 1)};
+    struct cluster_call *call = send(
+        (struct range_request){.kind = RANGE_GET, .key_count = 1, .keys = &start, .claim = &claim});
+    (void)cluster_await(cluster, call, MOMENT_US); /* it may wait on */
+    return call;
+}
+
+static uint64_t lock(char who, const char *bounds) {
+    return answer_of(say_of(who, bounds, RANGE_CLAIM_ACQUIRE));
+}
+
+Test(range_update_locks, intervals_that_overlap_take_turns) {
+    cr_assert_eq(lock('a', "dg"), RANGE_CLAIM_HELD);
+    cr_assert_eq(lock('b', "gk"), RANGE_CLAIM_HELD);
+    cr_assert_eq(lock('b', "bd"), RANGE_CLAIM_HELD);
+    cr_assert_eq(lock('A', "df"), RANGE_CLAIM_HELD, "its own is not in its way");
+    cr_assert_eq(lock('c', "fg"), RANGE_CLAIM_WAITING);
+    struct cluster_call *urgent = say_of('z', "fg", RANGE_CLAIM_ACQUIRE);
+    cr_assert_not(urgent->done);
+    say_of('a', "dg", RANGE_CLAIM_RELEASE);
+    cr_assert(urgent->done && answer_of(urgent) == RANGE_CLAIM_HELD);
+    cr_assert_eq(lock('c', "fg"), RANGE_CLAIM_WAITING);
+    say_of('z', "fg", RANGE_CLAIM_RELEASE);
+    cr_assert_eq(lock('c', "fg"), RANGE_CLAIM_HELD);
+}
+
+Test(range_update_locks, wide_interval_is_passed_only_by_a_holder_and_after_a_while) {
+    cr_assert_eq(lock('a', "bc"), RANGE_CLAIM_HELD);
+    cr_assert_eq(lock('b', "az"), RANGE_CLAIM_WAITING);
+    cr_assert_eq(lock('A', "de"), RANGE_CLAIM_WAITING);
+    cr_assert_eq(lock('c', "fg"), RANGE_CLAIM_WAITING);
+    cluster_run_us(cluster, RANGE_CLAIM_RENEW_US);
+    cr_assert_eq(lock('A', "de"), RANGE_CLAIM_HELD);
+    cr_assert_eq(lock('c', "fg"), RANGE_CLAIM_WAITING);
+    say_of('a', "bc", RANGE_CLAIM_RELEASE);
+    say_of('a', "de", RANGE_CLAIM_RELEASE);
+    cr_assert_eq(lock('b', "az"), RANGE_CLAIM_HELD);
+}
+
+Test(range_update_locks, of_intervals_in_opposite_orders_the_younger_gives_way) {
+    cr_assert_eq(lock('a', "bc"), RANGE_CLAIM_HELD);
+    cr_assert_eq(lock('b', "de"), RANGE_CLAIM_HELD);
+    cr_assert_eq(lock('c', "ab"), RANGE_CLAIM_HELD);
+    cr_assert_eq(lock('B', "ac"), RANGE_CLAIM_WAITING, "the holders are not blocked");
+    say_of('a', "bc", RANGE_CLAIM_BLOCKED);
+    say_of('b', "de", RANGE_CLAIM_BLOCKED);
+    cr_assert_eq(lock('A', "de"), RANGE_CLAIM_WAITING);
+    cr_assert_eq(lock('d', "bc"), RANGE_CLAIM_WAITING, "it holds nothing");
+    cr_assert_eq(lock('B', "ac"), RANGE_CLAIM_DEADLOCK);
+}
+
+Test(range_update_locks, intervals_meet_no_key_no_write_and_no_fence) {
+    struct txn_part part = {
+        .phase = TXN_PREWRITE, .anchor = SLICE_LITERAL("a"), .key = SLICE_LITERAL("m")};
+    struct txn_guard guard = {
+        .kind = TXN_GUARD_UNCHANGED, .key = part.key, .end = SLICE_LITERAL("p")};
+    txn_id_make_fence(&part.id);
+    cr_assert_eq(lock('a', "kn"), RANGE_CLAIM_HELD);
+    cr_assert_eq(code_of(put("w")), RANGE_REPLY_OK);
+    cr_assert_eq(acquire("b"), RANGE_CLAIM_HELD);
+    struct buf fence =
+        cluster_command(&(struct txn_command){.guard_count = 1, .guards = &guard, .part = &part});
+    struct cluster_call *raised =
+        send((struct range_request){.kind = RANGE_WRITE, .command = slice_from_buf(&fence)});
+    buf_done(&fence);
+    cr_assert(code_of(raised) == RANGE_REPLY_OK && raised->reply.outcome.result == TXN_DONE);
+    say_of('a', "kn", RANGE_CLAIM_RELEASE);
+    cr_assert_eq(lock('c', "az"), RANGE_CLAIM_HELD);
+}
+
+/* As after an election, when a waiter has come first. */
+Test(range_update_locks, renewed_interval_is_held_at_once_and_lapses) {
+    cr_assert_eq(lock('a', "bd"), RANGE_CLAIM_HELD);
+    cr_assert_eq(lock('c', "bc"), RANGE_CLAIM_WAITING);
+    say_of('b', "bd", RANGE_CLAIM_RENEW);
+    say_of('a', "bd", RANGE_CLAIM_RELEASE);
+    cr_assert_eq(lock('c', "bc"), RANGE_CLAIM_WAITING);
+    cluster_run_us(cluster, RANGE_CLAIM_TTL_US);
+    cr_assert_eq(lock('c', "bc"), RANGE_CLAIM_HELD);
 }

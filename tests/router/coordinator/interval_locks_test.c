@@ -1,4 +1,6 @@
 /* Locked scans over a router with the ranges [, g), [g, p) and [p, ). */
+#include <stdio.h>
+
 #include "router/bulk.h"
 #include "router/interactive/interactive.h"
 #include "tests/range/harness/router_fake.h"
@@ -200,6 +202,7 @@ Test(router_interval_locks, each_interval_shows_the_newest_values_and_is_locked_
     cr_assert_eq(commit(holder), ROUTER_TXN_COMMITTED);
 }
 
+/* As before cluster version 11, or when a leader has lost a claim. */
 Test(router_interval_locks, of_two_holders_the_second_to_commit_has_a_conflict) {
     (void)lock_scan(holder, "b", "r");
     (void)lock_scan(other, "b", "r");
@@ -302,4 +305,112 @@ Test(router_interval_locks, lock_that_cannot_be_had_ends_the_transaction_and_lea
     fake_run(&fake, fake.now_us + 10 * FAKE_SECOND);
     cr_assert_eq(router_txn_view(holder).outcome.state, ROUTER_TXN_UNAVAILABLE);
     cr_assert(can_write("c") && can_write("h"));
+}
+
+/* ---- waiting for other locked scans ---- */
+
+static char heard[256];  /* by leaders: an action and a key, unless they repeat the last */
+static char taken_piece; /* the first key of a piece that another transaction holds */
+static enum range_claim_answer answer_there;
+
+static enum range_claim_answer lead(const struct range_claim *claim, struct slice key) {
+    const char word[] = {" +rbu-"[claim->action], (char)key.data[0], ' ', 0};
+    const size_t len = strlen(heard);
+    if (claim->end.len > 0 && (len == 0 || strcmp(heard + len - 3, word) != 0))
+        (void)snprintf(heard + len, sizeof(heard) - len, "%s", word); /* or it is cut */
+    return word[1] == taken_piece ? answer_there : RANGE_CLAIM_HELD;
+}
+
+/* Requests to several leaders arrive in any order. */
+static bool has_heard(const char *word) {
+    return strstr(heard, word) != NULL;
+}
+
+static void begin_to_wait(char piece, enum range_claim_answer said) {
+    const struct router_request scan = scan_of("b", "r");
+    router_set_cluster_version(fake.router, feature_version(FEATURE_INTERVAL_CLAIMS));
+    fake.on_claim = lead;
+    taken_piece = piece;
+    answer_there = said;
+    answer = (struct answer){.fake = &fake};
+    router_txn_lock(holder, &scan, answer_set, &answer);
+    run();
+}
+
+Test(router_interval_locks, no_claim_is_sent_before_its_cluster_version) {
+    fake.on_claim = lead;
+    (void)lock_scan(holder, "b", "r");
+    hold_for(FAKE_SECOND);
+    cr_assert_eq(commit(holder), ROUTER_TXN_COMMITTED);
+    cr_assert_str_eq(heard, "");
+}
+
+Test(router_interval_locks, waiter_outlasts_its_step_without_a_fence_and_then_holds_each_range) {
+    begin_to_wait('g', RANGE_CLAIM_WAITING);
+    fake_run(&fake, fake.now_us + ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT + FAKE_SECOND);
+    cr_assert(has_heard("+b ") && has_heard("bb ") && !has_heard("+p "), "%s", heard);
+    cr_assert(answer.times == 0 && txn_locks_count(fake.locks) == 0);
+    taken_piece = 0;
+    run();
+    cr_assert_str_eq(answer.rows, "h=9,q=9,");
+    fake_split(&fake, SLICE_LITERAL("k"));
+    heard[0] = 0;
+    hold_for(2 * FAKE_SECOND);
+    cr_assert(has_heard("rb ") && has_heard("rg ") && has_heard("rk ") && has_heard("rp "), "%s",
+              heard);
+    heard[0] = 0;
+    cr_assert_eq(commit(holder), ROUTER_TXN_COMMITTED);
+    cr_assert(has_heard("-b ") && has_heard("-g ") && has_heard("-k ") && has_heard("-p "), "%s",
+              heard);
+}
+
+Test(router_interval_locks, waiter_that_is_rolled_back_leaves_the_queue) {
+    begin_to_wait('g', RANGE_CLAIM_WAITING);
+    heard[0] = 0;
+    router_txn_free(holder);
+    holder = NULL;
+    run();
+    cr_assert(has_heard("-b ") && has_heard("-g "), "%s", heard);
+    cr_assert(router_drain(fake.router, fake.now_us));
+}
+
+Test(router_interval_locks, waiter_hears_why_its_time_ran_out) {
+    router_txn_free(holder);
+    holder =
+        router_txn_new(&port, &(struct router_txn_options){.request_id = SLICE_LITERAL("holder"),
+                                                           .timeout_us = FAKE_SECOND});
+    begin_to_wait('b', RANGE_CLAIM_WAITING);
+    fake_run(&fake, fake.now_us + FAKE_SECOND);
+    cr_assert_eq(router_txn_view(holder).outcome.state, ROUTER_TXN_DEADLINE);
+    cr_assert(strstr(answer.text, "behind another transaction"), "%s", answer.text);
+}
+
+Test(router_interval_locks, first_lock_gives_way_without_a_conflict) {
+    begin_to_wait('g', RANGE_CLAIM_DEADLOCK);
+    cr_assert(has_heard("-b ") && answer.times == 0, "%s", heard);
+    taken_piece = 0;
+    fake_run(&fake, fake.now_us + FAKE_SECOND);
+    cr_assert_str_eq(answer.rows, "h=9,q=9,");
+}
+
+Test(router_interval_locks, second_lock_blocks_the_first_and_gives_way_with_a_conflict) {
+    (void)lock_scan(holder, "x", "y");
+    begin_to_wait('b', RANGE_CLAIM_WAITING);
+    cr_assert(has_heard("bx "), "%s", heard);
+    answer_there = RANGE_CLAIM_DEADLOCK;
+    run();
+    cr_assert_eq(router_txn_view(holder).outcome.state, ROUTER_TXN_CONFLICT);
+    cr_assert(can_write("x"));
+}
+
+/* It takes the answer WAITING for the lock. */
+Test(router_interval_locks, older_library_gets_its_fence_with_its_renewal) {
+    router_set_cluster_version(fake.router, feature_version(FEATURE_INTERVAL_CLAIMS));
+    fake.on_claim = lead;
+    taken_piece = 'a';
+    cr_assert_eq(claim(RANGE_CLAIM_ACQUIRE, 1, "a"), ROUTER_OK);
+    cr_assert(answer.row_count == 1 && can_write("b"));
+    cr_assert_eq(claim(RANGE_CLAIM_RENEW, 1, "a"), ROUTER_OK);
+    run();
+    cr_assert_not(can_write("b"));
 }

@@ -1,6 +1,8 @@
 /* The workloads that have shown anomalies in other databases, as programs (serial.h), and programs
  * made at random. A seed takes its own workload and mixes others in. Meanwhile requests that are
  * under way, or just over, are sent again and asked for through the other router. */
+#include "base/numbers.h"
+#include "storage/mvcc.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
 
@@ -8,6 +10,8 @@
 #define PROGRAMS_PER_S 50u
 #define BURST 25u
 #define PATIENCE_US (3 * SIM_SECOND_US)
+#define HOLDERS_MAX 16U
+#define HELD_MS_MIN 1000U
 
 static const struct workload {
     const char *name;
@@ -53,7 +57,7 @@ static const struct workload {
      {"serializable fence:x-y put:z put:x", "serializable claim:x fence:x-y claim:z add:y",
       "serializable claim:x put:x put:y", "write put:x add:y"}},
     {"snapshot reads",
-     {"serializable peek:a-l get:x put:y", "serializable peek:x fence:y-z put:x",
+     {"serializable peek:a-l get:x put:y", "serializable peek:x fence:y-z fence:x-x put:x",
       "snapshot fence:x-y peek:z put:x", "write put:x put:y"}},
     {"random", {NULL}},
     {"random", {NULL}},
@@ -163,6 +167,40 @@ static bool has_locked_leader(struct sim *sim) {
     return false;
 }
 
+/* Programs renew no lock, so only two that were granted at about the same time must be apart. */
+static bool hold_the_same_keys(const struct sim_program *one, const struct sim_program *other) {
+    const struct router_interval_set ones = router_txn_view(one->interactive).intervals;
+    const struct router_interval_set others = router_txn_view(other->interactive).intervals;
+    for (uint32_t i = 0; i < ones.count * others.count; i++) {
+        const struct router_locked_interval *a = &ones.items[i / others.count];
+        const struct router_locked_interval *b = &others.items[i % others.count];
+        const uint64_t apart_ts = max_u64(a->read_ts, b->read_ts) - min_u64(a->read_ts, b->read_ts);
+        if (a->read_ts > 0 && b->read_ts > 0 && apart_ts >> MVCC_TS_COUNTER_BITS < HELD_MS_MIN &&
+            slice_compare(a->start, b->end) < 0 && slice_compare(b->start, a->end) < 0)
+            return true;
+    }
+    return false;
+}
+
+/* Without faults no leader changes, so none loses a claim. */
+static void check_intervals(struct sim *sim) {
+    const struct sim_program *holders[HOLDERS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++)
+        if (!router_has(sim->routers[i].router, FEATURE_INTERVAL_CLAIMS)) return;
+    if (!sim_rules_intervals_locked(sim)) return;
+    LIST_FOR_EACH (link, &sim->programs->all) {
+        const struct sim_program *program = CONTAINER_OF(link, struct sim_program, in_all);
+        if (!program->interactive || router_txn_view(program->interactive).intervals.count == 0)
+            continue;
+        for (uint32_t i = 0; i < count; i++)
+            if (hold_the_same_keys(holders[i], program))
+                sim_broken(sim, "locked scans exclude each other", "#%u and #%u",
+                           holders[i]->txn.number, program->txn.number);
+        if (count < HOLDERS_MAX) holders[count++] = program;
+    }
+}
+
 static void drop(struct sim_timer *timer) {
     memory_free(CONTAINER_OF(timer, struct generator, timer));
 }
@@ -181,6 +219,7 @@ static void act(struct sim *sim, struct sim_timer *timer) {
         sim_broken(sim, "coordinators that live leave no lock", "between two bursts");
     if (sim->config.faultless && sim_programs_idle(sim) && sim_rules_intervals_locked(sim))
         sim_broken(sim, "no fence outlives its holder for long", "between two bursts");
+    if (sim->config.faultless) check_intervals(sim);
     if (sim->config.tight_window) sim_programs_retire(sim);
     uint64_t pause_us = 1000;
     if (programs->running < generator->running_max &&
