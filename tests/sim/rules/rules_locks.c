@@ -90,7 +90,7 @@ bool sim_rules_unlocked(struct sim *sim) {
 
 static bool has_claims(const struct range_worker *worker) {
     LIST_FOR_EACH (at, &worker->all)
-        if (CONTAINER_OF(at, struct range_replica, in_all)->lock_waits->claims.queues.count > 0)
+        if (!list_empty(&CONTAINER_OF(at, struct range_replica, in_all)->lock_waits->expiring))
             return true;
     return false;
 }
