@@ -135,7 +135,7 @@ Test(placement_report, the_names_that_are_not_decoded_are_known) {
         buf_text(&text),
         "cluster_id birth_nodes registered_nodes ranges_oversized ranges_with_learners "
         "ranges_joint replicas_unconfirmed timestamp_next timestamp_bound operators "
-        "moment_version backup_age_ms version progress_version expires_in_ms "
+        "moment_version safeguards backup_age_ms version progress_version expires_in_ms "
         "ranges_never_compared oldest_comparison_ms_ago problems version range_version "
         "behind_entries writes_per_s reads_per_s range count weight processors ");
 }
