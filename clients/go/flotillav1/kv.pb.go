@@ -822,13 +822,15 @@ type ScanRequest struct {
 	// As in BatchGetRequest.
 	PerRange bool `protobuf:"varint,10,opt,name=per_range,json=perRange,proto3" json:"per_range,omitempty"`
 	// The next_page_token of the page before, in a request that is otherwise the same. It names the
-	// place and the moment; so it is good through any router, for as long as history is kept.
+	// place and the moment; so it is good through any router, for as long as history is kept. In
+	// a transaction, the page then shows the transaction's writes as they were at the first page.
 	PageToken []byte `protobuf:"bytes,11,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// For client libraries that run transactions themselves; all others use `lock` of Transact. The
 	// scan then reads nothing: the claim keeps writers out of the interval. ACQUIRE is answered once
 	// it does. Only ACQUIRE, RENEW and RELEASE are allowed. RELEASE ends all intervals of the claim,
 	// but only at this server, so send it wherever the others went. Servers before 0.7.0 refuse this
-	// field.
+	// field. While another claim overlaps it, ACQUIRE may instead get one row, whose `version` is 0 or 2
+	// as in Claim.
 	Claim                *Claim   `protobuf:"bytes,12,opt,name=claim,proto3" json:"claim,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -5238,7 +5240,8 @@ type TransactRequest struct {
 	Snapshot bool `protobuf:"varint,10,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// Of a scan: it first keeps writers out of its whole interval, until the transaction ends, and then
 	// shows the newest values. Later pages of that interval have this field too, and take no further
-	// lock. It needs permission to write the interval, and cluster version 10.
+	// lock. It needs permission to write the interval, and cluster version 10. From version 11 on, it
+	// waits for the locked scans that overlap it, until the transaction's deadline at most.
 	Lock                 bool     `protobuf:"varint,11,opt,name=lock,proto3" json:"lock,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
