@@ -53,7 +53,7 @@ static const struct config_option limit_options[] = {
               UINT64_C(1) << 40,
               "most bytes written and read per second at each server; 0: no limit"),
     ADMIN_KEEP(struct user_options, "change only the limit that you name, and keep the other"),
-    SHARED};
+    ADMIN_YES(struct user_options), SHARED};
 
 static void note_given(void *target, const char *name, bool on_command_line) {
     struct user_options *options = target;

@@ -10,7 +10,8 @@
  *               (0: none)}], ms, outcome (null: under way), why, and while under way waits_for and
  *               blocked (by more than its own work)}], total}
  *   schedulers  {schedulers: [{name, paused, resumes_in_ms (null: not by itself)}]}
- *   settings    {settings: [{key, value (null: not set), default, help, allowed, read_by}]}
+ *   settings    {settings: [{key, value (null: not set), default, help, allowed, read_by}]};
+ *               a retention that is not set also has longest_on_nodes, once a node has reported
  *   rules       {rules: [{start, end, replicas, spread_over, replicas_in, followers_in,
  *               leader_in}], advice (advice.h)}
  *
@@ -282,6 +283,24 @@ void placement_answer_schedulers(struct placement_driver *driver, struct placeme
     }
 }
 
+/* Without the setting, each node goes by its own flag. A node that does not know the cluster's
+ * version yet reports neither its retention nor its workers. */
+static void add_longest_retention(struct placement_driver *driver, cJSON *object) {
+    uint64_t longest_ms = 0;
+    for (uint32_t i = 0; i < driver->state.node_count; i++) {
+        if (driver->state.nodes[i].state == PLACEMENT_NODE_GONE) continue;
+        const struct placement_view_node *node =
+            placement_view_node(&driver->view, driver->state.nodes[i].node_id);
+        if (node->figures.workers > 0)
+            longest_ms = max_u64(longest_ms, node->retention_ms ? node->retention_ms : UINT64_MAX);
+    }
+    if (longest_ms == 0) return;
+    struct buf text = {0};
+    quantity_append_ms(&text, longest_ms == UINT64_MAX ? 0 : longest_ms);
+    json_add_text(object, "longest_on_nodes", buf_text(&text));
+    buf_done(&text);
+}
+
 static void answer_setting(struct placement_driver *driver, const struct setting_row *setting,
                            cJSON *object, struct buf *lines) {
     struct slice value =
@@ -307,6 +326,8 @@ static void answer_setting(struct placement_driver *driver, const struct setting
     json_add_text(object, "help", setting->help);
     json_add_text(object, "allowed", buf_text(&allowed));
     json_add_text(object, "read_by", setting->for_nodes ? "nodes" : "placement");
+    if (value.len == 0 && strcmp(setting->name, "retention") == 0)
+        add_longest_retention(driver, object);
     buf_printf(lines, "%-17s ", setting->name);
     if (!value.len && strcmp(setting->name, "paused") == 0)
         placement_schedulers_print(driver->config.settings.paused, lines);

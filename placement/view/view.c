@@ -331,6 +331,7 @@ void placement_view_merge(struct placement_view *view,
     node->beat = ++view->beats;
     node->seen_us = now_us;
     node->figures = request->figures;
+    node->retention_ms = request->retention_ms;
     node->clock = (struct placement_heard_clock){request->wall_ms, now_us};
     if (request->synced_sequence > node->synced_sequence)
         node->synced_sequence = request->synced_sequence;

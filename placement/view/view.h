@@ -80,6 +80,7 @@ struct placement_view_node {
     bool set_back;    /* a registration was refused: placement_state_is_set_back */
     uint64_t synced_sequence;             /* newest of its heartbeats */
     uint64_t restore_phase, stored_phase; /* as its last heartbeat had them */
+    uint64_t retention_ms;                /* likewise; 0: for ever */
     /* Of the newest hold in the copy of the role: in the last answer, and in the one before. */
     uint64_t sent_generation, copied_generation;
     struct placement_heard_clock clock;

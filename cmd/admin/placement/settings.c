@@ -137,6 +137,8 @@ static int prepare_setting(const void *ctx, struct admin_asker *asker,
     if (assignment->keep &&
         !amend_levels(asker, was.len > 0 ? was : fallback, arena, &request->value))
         return CMD_USAGE;
+    const struct slice on_nodes = admin_unescaped(arena, answer, "longest_on_nodes");
+    if (on_nodes.len > 0 && request->value.len > 0) was = on_nodes;
     say_value(was, fallback, &replacement->was);
     say_value(request->value, fallback, &replacement->will_be);
     placement_weigh_setting(&layout, key, (struct placement_text_change){was, request->value},

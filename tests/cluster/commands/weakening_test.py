@@ -6,14 +6,15 @@ import concurrent.futures
 import json
 import unittest
 
-from cluster import BIN, Cluster, environment, need_binary, run
+from cluster import BIN, Cluster, environment, need_binary, run, wait_until
 from terminal import Terminal
 
 
 class Weakening(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.c = cls.enterClassContext(Cluster(nodes=1, ranges=1, secure=False))
+        cls.c = cls.enterClassContext(Cluster(nodes=1, ranges=1, secure=False,
+                                              node_options=["--retention-s", 7200]))
         cls.placement = ["--placement", cls.c.placement_address]
 
     def setUp(self):
@@ -34,8 +35,8 @@ class Weakening(unittest.TestCase):
 
     def needs_yes(self, harm, *words):
         def everything():
-            return [self.rules(), self.labels(), self.c.admin("settings", "get"),
-                    self.c.admin("user", "list")]
+            values = [each["value"] for each in self.c.admin("settings", "get")["settings"]]
+            return [self.rules(), self.labels(), values, self.c.admin("user", "list")]
         before = everything()
         self.assertRegex(self.admin(*words, code=1), f"(?s)will be: .*{harm}.*add --yes")
         self.assertEqual(everything(), before)
@@ -73,6 +74,9 @@ class Weakening(unittest.TestCase):
         self.needs_yes("from 5 replicas to 1", "rules", "set", "--prefix", "a/", "--replicas", 0)
         self.needs_yes("the node's zone", "node", "label", 1, "region=eu")
         self.needs_yes("share a region", "settings", "set", "levels", "zone,host")
+        wait_until("the node has told its flag",
+                   lambda: "120m" in str(self.c.admin("settings", "get", "retention")))
+        self.needs_yes("deleted for good", "settings", "set", "retention", "1h")
         self.admin("settings", "set", "retention", "7d")
         self.needs_yes("deleted for good", "settings", "set", "retention", "")
         self.needs_yes("applied twice", "settings", "set", "request-window", "20m")
