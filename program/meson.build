@@ -1,5 +1,4 @@
 program_sources = files(
-  'cluster_age.c',
   'command_tree.c',
   'common.c',
   'confirm.c',

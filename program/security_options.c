@@ -5,15 +5,10 @@
 #include "base/access/caller.h"
 #include "base/assert.h"
 #include "clients/c/flotilla.h"
-#include "program/cluster_age.h"
-#include "program/output.h"
 #include "program/password.h"
 #include "rpc/grpc/client_name.h"
 #include "rpc/security/login/login.h"
 #include "rpc/security/tls/loopback.h"
-
-/* How long a client waits to hear whether a cluster beyond loopback is from before TLS. */
-#define AGE_PATIENCE_US 3000000u
 
 static const char *const mode_names[] = {
     [RPC_TLS_REQUIRE] = "require", [RPC_TLS_PREFER] = "prefer", [RPC_TLS_ALLOW] = "allow"};
@@ -55,40 +50,18 @@ static const char *addresses_of(const struct config_option *option, const void *
     return addresses;
 }
 
-/* Plaintext beyond loopback that nobody has asked for is only for a cluster from before TLS. */
-static enum status check_age(const char *command, const char *option, const char *addresses,
-                             struct buf *error) {
-    struct buf why = {0};
-    enum cluster_age age = cluster_age_ask(addresses, AGE_PATIENCE_US, &why);
-    if (age == CLUSTER_AGE_BEFORE_TLS) {
-        applied.insecure = true;
-        output_message(
-            "flotilla %s: WARNING: plaintext to %s, a cluster from before TLS, which the whole "
-            "network may read and write; see docs/security.md",
-            command, addresses);
-    } else {
-        buf_printf(error,
-                   "--%s %s is not a loopback address: give --certs-dir for TLS, or --insecure for "
-                   "plaintext",
-                   option, addresses);
-    }
-    if (age == CLUSTER_AGE_UNANSWERED)
-        buf_printf(error, ". A cluster from before TLS needs neither, but no server answers: %.*s",
-                   (int)why.len, (const char *)why.data);
-    buf_done(&why);
-    if (age == CLUSTER_AGE_UNANSWERED) return STATUS_BUSY;
-    return age == CLUSTER_AGE_BEFORE_TLS ? STATUS_OK : STATUS_INVALID;
-}
-
-/* A command talks to one cluster, so one answer counts for all its addresses. */
 static enum status check_addresses(const struct config_table *table, const void *values,
                                    struct buf *error) {
     for (size_t i = 0; i < table->option_count; i++) {
         const struct config_option *option = &table->options[i];
         const char *addresses = addresses_of(option, values);
         if (strcmp(option->name, "endpoints") == 0) continue; /* the bench's etcd is not ours */
-        if (addresses && !rpc_all_loopback(addresses))
-            return check_age(table->command, option->name, addresses, error);
+        if (!addresses || rpc_all_loopback(addresses)) continue;
+        buf_printf(error,
+                   "--%s %s is not a loopback address: give --certs-dir for TLS, or --insecure for "
+                   "plaintext",
+                   option->name, addresses);
+        return STATUS_INVALID;
     }
     return STATUS_OK;
 }

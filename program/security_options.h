@@ -63,13 +63,13 @@ struct security_options {
                          "after its last one")
 
 /* For a client: reads the certificates. With neither those nor --insecure, every address among the
- * `values` of `table` must be a loopback one, or of a cluster from before TLS. With --user it logs
- * in at those addresses. INVALID, or as rpc_login_new, with a sentence. */
+ * `values` of `table` must be a loopback one. With --user it logs in at those addresses.
+ * INVALID, or as rpc_login_new, with a sentence. */
 enum status security_apply_client(const struct security_options *options,
                                   const struct config_table *table, const void *values,
                                   struct buf *error) MUST_CHECK;
 /* For a server, which calls it itself before it makes its loop: reads the certificates, which must
- * be those of a `kind`. plaintext_admit must follow. INVALID with a sentence. */
+ * be those of a `kind`. daemon_admit must follow. INVALID with a sentence. */
 enum status security_apply_server(const struct security_options *options, enum principal_kind kind,
                                   struct buf *error) MUST_CHECK;
 bool security_accepts_plaintext(void); /* by what a server has applied */

@@ -39,8 +39,6 @@
     X(rpc_tls_certificate_expiry_s, GAUGE, "s",                                                   \
       "Unix time at which the certificate or its CA expires; 0: no TLS")                          \
     X(rpc_insecure, GAUGE, "flag", "1 if this server accepts plaintext")                          \
-    X(rpc_cluster_before_tls, GAUGE, "flag",                                                      \
-      "1 if the cluster predates TLS, so that plaintext needs no option")                         \
     X(rpc_tls_handshakes_failed_total, COUNTER, "handshakes", "TLS handshakes that failed")       \
     X(rpc_tls_reloads_total, COUNTER, "reloads", "reloads of changed certificate files")          \
     X(rpc_tls_reload_failures_total, COUNTER, "reloads",                                          \

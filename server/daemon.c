@@ -71,14 +71,28 @@ static struct client_share *new_client_share(const struct daemon *daemon) {
 
 /* ---- files ---- */
 
-static enum status open_audit_log(const struct daemon_options *options, struct buf *error) {
-    const struct audit_config config = {.path = options->audit_log,
+/* `path`: as in struct audit_config. */
+static enum status open_audit_log(const struct daemon_options *options, const char *path,
+                                  struct buf *error) {
+    const struct audit_config config = {.path = path,
                                         .keys = options->audit_keys,
                                         .file_bytes_max = options->audit_file_bytes,
                                         .files_kept = (uint32_t)options->audit_files_kept};
-    enum status status = common_make_directory_of(config.path, error);
+    enum status status = path ? common_make_directory_of(path, error) : STATUS_OK;
     if (status == STATUS_OK) status = audit_open(&config, error);
     if (status != STATUS_OK) buf_printf(error, " (--audit-log)");
+    return status;
+}
+
+/* A server with TLS always audits. This follows `open_directory`, so that a start that is refused
+ * leaves nothing behind. */
+static enum status audit_by_default(const struct daemon *daemon, struct buf *error) {
+    if (daemon->options->audit_log[0] || !daemon->common->security.certs_dir[0]) return STATUS_OK;
+    if (!daemon->directory) return open_audit_log(daemon->options, NULL, error);
+    struct buf path = {0};
+    buf_printf(&path, "%s/audit/audit.log", daemon->directory);
+    const enum status status = open_audit_log(daemon->options, buf_text(&path), error);
+    buf_done(&path);
     return status;
 }
 
@@ -91,7 +105,7 @@ static enum status start(const struct daemon_options *options, struct buf *error
     http_metrics_register();
     limit_metrics_register();
     metrics_register(&metric_log_lines_dropped_total);
-    return options->audit_log[0] ? open_audit_log(options, error) : STATUS_OK;
+    return options->audit_log[0] ? open_audit_log(options, options->audit_log, error) : STATUS_OK;
 }
 
 static enum status export_traces(const struct daemon_options *options, const char *service,
@@ -117,18 +131,50 @@ enum status daemon_open_engine(struct daemon *daemon, struct storage_rocksdb_con
                                struct buf *error) {
     enum status status = common_make_data_directory(config.directory, error);
     if (status != STATUS_OK) return status;
+    daemon->directory = config.directory;
     buf_printf(&daemon->engine_path, "%s/engine", config.directory);
     buf_append_byte(&daemon->engine_path, 0);
     config.directory = (const char *)daemon->engine_path.data;
     return storage_rocksdb_open(&config, error, &daemon->engine);
 }
 
-enum status daemon_admit(struct daemon *daemon, const char *placement,
-                         const struct storage_rocksdb_config *config, daemon_past_fn *load_past,
-                         struct buf *error, enum security_past *ret_past) {
-    const struct plaintext_server server = {.options = &daemon->common->security,
-                                            .listen = daemon->options->listen,
-                                            .placement = placement};
+static enum status refuse_fallback(enum security_past past, struct buf *error) {
+    if (past == SECURITY_PAST_TLS)
+        buf_printf(error, "this data directory has been served with TLS: give --certs-dir again, "
+                          "or --insecure to let in anyone who can reach the port");
+    else
+        buf_printf(error, "this data directory may have been served with TLS, since it was "
+                          "restored or last used by a release that does not record that: give "
+                          "--certs-dir, or --insecure to let in anyone who can reach the port");
+    return STATUS_INVALID;
+}
+
+/* Turns `past` into what this start is to record. docs/reference/security.md has the table. */
+static enum status admit_plaintext(const struct daemon *daemon, enum security_past *past,
+                                   struct buf *error) {
+    const struct security_options *security = &daemon->common->security;
+    const char *listen = daemon->options->listen;
+    if (security->certs_dir[0]) *past = SECURITY_PAST_TLS;
+    if (!security_accepts_plaintext()) return STATUS_OK;
+    if (!security->insecure && *past != SECURITY_PAST_PLAINTEXT)
+        return refuse_fallback(*past, error);
+    if (*past == SECURITY_PAST_UNKNOWN) *past = SECURITY_PAST_PLAINTEXT;
+    if (!(security->insecure && security->insecure_listen_anywhere) && !rpc_all_loopback(listen)) {
+        buf_printf(error,
+                   "plaintext at --listen %s lets the whole network read, write and stop the "
+                   "cluster; use TLS alone (--certs-dir; see `flotilla cert --help`), or give both "
+                   "--insecure and --insecure-listen-anywhere",
+                   listen);
+        return STATUS_INVALID;
+    }
+    log_warn("insecure", "listen=%s tls=%s meaning=\"anyone who can connect has full access\"",
+             listen, security->certs_dir[0] ? security->tls_mode : "off");
+    return STATUS_OK;
+}
+
+enum status daemon_admit(struct daemon *daemon, const struct storage_rocksdb_config *config,
+                         daemon_past_fn *load_past, struct buf *error,
+                         enum security_past *ret_past) {
     *ret_past = SECURITY_PAST_PLAINTEXT;
     bool exists = config && common_is_data_directory(config->directory);
     enum status status = exists ? daemon_open_engine(daemon, *config, error) : STATUS_OK;
@@ -136,7 +182,7 @@ enum status daemon_admit(struct daemon *daemon, const char *placement,
         status = load_past(daemon->engine, error, ret_past);
         if (status) buf_printf(error, " (--data-dir %s)", config->directory);
     }
-    if (!status) status = plaintext_admit(&server, ret_past, error);
+    if (!status) status = admit_plaintext(daemon, ret_past, error);
     if (!status && config && !exists) status = daemon_open_engine(daemon, *config, error);
     return status;
 }
@@ -396,6 +442,7 @@ static enum status open_all(struct daemon *daemon, struct buf *error) {
     if (!status) status = check_etcd(daemon, error);
     if (!status) status = check_etcd_json(daemon, error);
     if (!status) status = role->open_directory(daemon, error);
+    if (!status) status = audit_by_default(daemon, error);
     if (status) return status;
     log_budget(&daemon->budget);
     const struct rpc_server_config config = {.listen = daemon->options->listen,

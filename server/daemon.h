@@ -51,7 +51,9 @@ struct daemon_options {
                   "address for /metrics, /healthz, /readyz and placement's console; if empty, no " \
                   "HTTP is served"),                                                               \
         DAEMON_OPTION(type, "audit-log", CONFIG_PATH, audit_log, "", "", 0, 0,                     \
-                      "file in which this process records logins, admin commands and refusals"),   \
+                      "file in which this process records logins, admin commands and refusals; "   \
+                      "if empty, and with TLS: audit/audit.log in --data-dir or --state-dir, or "  \
+                      "else the log"),                                                             \
         DAEMON_OPTION(type, "audit-keys", CONFIG_BOOL, audit_keys, "false", "", 0, 0,              \
                       "show users' keys in the audit log (they are redacted otherwise)"),          \
         DAEMON_OPTION(type, "audit-file-bytes", CONFIG_U64, audit_file_bytes, "16777216", "bytes", \
@@ -119,6 +121,7 @@ struct daemon {
     char log_name[32];            /* how the log names the process, as "node=3"; set by the role */
     _Atomic uint64_t cluster_id;  /* that its clients of placement are bound to; 0: none yet */
     struct rpc_identity identity; /* of the server; set by `open_directory`, or zero */
+    const char *directory;        /* for its own files; set by `open_directory`, or NULL */
     struct buf engine_path, address; /* both end with a zero byte */
     struct budget budget;            /* of a node or a router; set by `prepare` */
     struct delays delays;            /* all are on, except in a benchmark */
@@ -181,13 +184,12 @@ void daemon_divide_budget(struct daemon *daemon, enum budget_role role);
 enum status daemon_open_engine(struct daemon *daemon, struct storage_rocksdb_config config,
                                struct buf *error) MUST_CHECK;
 /* Opens the engine, if `config` is not NULL, and decides whether the server may start with
- * plaintext (plaintext.c). A first start that is refused leaves no directory behind. `placement`:
- * the members that know the cluster's age. */
+ * plaintext. A first start that is refused leaves no directory behind. */
 typedef enum status daemon_past_fn(struct storage_engine *engine, struct buf *error,
                                    enum security_past *ret_past);
-enum status daemon_admit(struct daemon *daemon, const char *placement,
-                         const struct storage_rocksdb_config *config, daemon_past_fn *load_past,
-                         struct buf *error, enum security_past *ret_past) MUST_CHECK;
+enum status daemon_admit(struct daemon *daemon, const struct storage_rocksdb_config *config,
+                         daemon_past_fn *load_past, struct buf *error,
+                         enum security_past *ret_past) MUST_CHECK;
 /* Binds --listen, and sets `address` and `http`. */
 enum status daemon_listen(struct daemon *daemon, struct buf *error) MUST_CHECK;
 /* Binds --etcd-listen.

@@ -12,7 +12,6 @@ server_sources = files(
   'placement.c',
   'placement_backup.c',
   'placement_join.c',
-  'plaintext.c',
   'router.c',
   'systemd.c',
   'identity/member_identity.c',

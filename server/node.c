@@ -434,8 +434,7 @@ static enum status open_directory(void *ctx, struct buf *error) {
         .conversion_ctx = options->placement,
     };
     enum security_past past;
-    enum status status = daemon_admit(&process->daemon, options->placement, &config,
-                                      node_identity_past, error, &past);
+    enum status status = daemon_admit(&process->daemon, &config, node_identity_past, error, &past);
     if (!status)
         status = node_identity_start(process->daemon.engine, past, error, &process->identity);
     process->daemon.identity.cluster_id = process->identity.cluster_id;

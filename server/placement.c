@@ -280,21 +280,19 @@ static enum status open_with_bootstrap(struct placement_process *process,
     const bool exists = common_is_data_directory(config->directory);
     bool is_fresh = true;
     if (!exists) bootstrap.awaited_dir = config->directory;
-    enum status status = daemon_admit(daemon, bootstrap.members, exists ? config : NULL,
-                                      member_identity_past, error, &process->past);
+    enum status status =
+        daemon_admit(daemon, exists ? config : NULL, member_identity_past, error, &process->past);
     if (!status && exists) status = member_identity_is_fresh(daemon->engine, error, &is_fresh);
     if (!status && is_fresh) status = bootstrap_decide(&bootstrap, error, &process->creates);
     if (status || exists) return status;
-    return daemon_admit(daemon, bootstrap.members, config, member_identity_past, error,
-                        &process->past);
+    return daemon_admit(daemon, config, member_identity_past, error, &process->past);
 }
 
 static enum status open_directory(void *ctx, struct buf *error) {
     struct placement_process *process = ctx;
     const struct storage_rocksdb_config config = engine_config(&process->options);
     if (process->options.bootstrap) return open_with_bootstrap(process, &config, error);
-    return daemon_admit(&process->daemon, process->options.join, &config, member_identity_past,
-                        error, &process->past);
+    return daemon_admit(&process->daemon, &config, member_identity_past, error, &process->past);
 }
 
 /* Who this directory is. SHUTDOWN: a signal came while it joined, perhaps with the answer. */

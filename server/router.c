@@ -30,8 +30,8 @@ static const struct config_option router_option_table[] = {
     ROUTER_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
                 "addresses of placement's members, comma-separated"),
     ROUTER_KIND("state-dir", CONFIG_PATH, state_dir, "",
-                "directory in which to remember placement's members across restarts; created when "
-                "missing; if empty, nothing is kept"),
+                "directory for the audit log, and in which to remember placement's members across "
+                "restarts; created when missing; if empty, nothing is kept"),
     ROUTER_KIND("ready-file", CONFIG_PATH, daemon.ready_file, "",
                 "file to write the bound address to, once this router listens"),
     CLIENT_LOOPS_OPTION(struct router_options, "one for every two CPUs"),
@@ -119,7 +119,8 @@ static enum status prepare(void *ctx, struct buf *error) {
 static enum status admit(void *ctx, struct buf *error) {
     struct router_process *process = ctx;
     enum security_past past;
-    return daemon_admit(&process->daemon, process->options.placement, NULL, NULL, error, &past);
+    if (process->options.state_dir[0]) process->daemon.directory = process->options.state_dir;
+    return daemon_admit(&process->daemon, NULL, NULL, error, &past);
 }
 
 static enum status open_router(void *ctx, struct buf *error) {

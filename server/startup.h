@@ -7,10 +7,8 @@
 #include "base/slice.h"
 #include "base/status.h"
 #include "placement/state/backup.h"
-#include "program/security_options.h"
 #include "rpc/grpc/loop.h"
 #include "server/identity/member_identity.h"
-#include "server/identity/security_past.h"
 #include "storage/engine.h"
 
 /* advertise.c: the address at which a process is to be found by others: --listen, unless
@@ -24,23 +22,6 @@ enum status advertise_check(const char *listen, const char *advertise, const cha
 /* The same for a node's --advertise-client, which may be empty. */
 enum status advertise_check_client(const char *advertise, bool serves_clients,
                                    struct buf *error) MUST_CHECK;
-
-/* plaintext.c: whether a server may start with plaintext, by its options, its address and its past.
- * docs/security.md has the table.
- *
- * Threads: the main thread, after security_apply_server and before the process has a loop. */
-
-struct plaintext_server {
-    const struct security_options *options;
-    const char *listen;
-    const char *placement; /* members that know the cluster's age; "": none */
-};
-
-/* Logs a warning if the server will accept plaintext, and turns `past` into what this start is to
- * record. Where the answer depends on the cluster's age, it waits for placement. INVALID with a
- * sentence: the server must not start. SHUTDOWN: a signal came while it waited. */
-enum status plaintext_admit(const struct plaintext_server *server, enum security_past *past,
-                            struct buf *error) MUST_CHECK;
 
 /* cold_upgrade.c: keeps a rolling upgrade from release d9f6cc8c from becoming a trap. That release
  * cannot work with this one, and refuses a directory once this one has converted it. So before the

@@ -52,7 +52,7 @@ static struct {
     pthread_cond_t changed;
     bool open;
     struct batch batch;
-    bool keys;
+    bool keys, has_files;
     pthread_t writer;
     struct rotating_file files[CLASS_COUNT]; /* the writer's */
     bool failing[CLASS_COUNT];               /* the writer's: the last write failed */
@@ -161,6 +161,11 @@ static void write_lines(enum record_class of, struct slice lines) {
     buf_done(&error);
 }
 
+static void log_lines(const char *lines) {
+    for (const char *line = lines; *line; line = strchr(line, '\n') + 1)
+        log_write(LOG_INFO, "audit", "record=%.*s", (int)strcspn(line, "\n"), line);
+}
+
 static void write_batch_take(struct batch *batch) {
     if (batch->dropped > 0) {
         cJSON *record = begin_record("dropped");
@@ -168,8 +173,10 @@ static void write_batch_take(struct batch *batch) {
         batch_add_take(batch, CLASS_OTHER, record);
     }
     for (enum record_class of = 0; of < CLASS_COUNT; of++) {
-        if (batch->lines[of].len > 0) write_lines(of, slice_from_buf(&batch->lines[of]));
-        buf_done(&batch->lines[of]);
+        struct buf *lines = &batch->lines[of];
+        if (audit.has_files && lines->len > 0) write_lines(of, slice_from_buf(lines));
+        if (!audit.has_files && of != CLASS_OTHER) log_lines(buf_text(lines));
+        buf_done(lines);
     }
 }
 
@@ -205,7 +212,8 @@ static void release_files(void) {
 
 enum status audit_open(const struct audit_config *config, struct buf *error) {
     ASSERT(!audit.open);
-    for (enum record_class of = 0; of < CLASS_COUNT; of++) {
+    audit.has_files = config->path != NULL;
+    for (enum record_class of = 0; audit.has_files && of < CLASS_COUNT; of++) {
         struct rotating_file *file = &audit.files[of];
         buf_printf(&file->path, "%s%s", config->path, classes[of].suffix);
         file->bytes_max = config->file_bytes_max;

@@ -27,7 +27,8 @@ struct audit_event {
 struct audit_config {
     /* Of the file with all records. Admin commands are again in PATH.admin or PATH.delegated,
      * successful logins in PATH.logins, and what audit rules ask for in PATH.data: nobody can
-     * rotate away the records of those above it. */
+     * rotate away the records of those above it. NULL: the records of these four go to the
+     * process's log, whatever its level, and no others are kept. */
     const char *path;
     bool keys;               /* users' keys are shown */
     uint64_t file_bytes_max; /* each of the five is rotated at this size */

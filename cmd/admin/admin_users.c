@@ -330,7 +330,7 @@ COMMAND(audit, list, LIST(PLACEMENT_ADMIN_AUDIT_RULES), prefix_list_options, OPE
         "list the audit rules", "Prints the prefixes that have an audit rule.", "--json");
 COMMAND(audit, add, CHANGE(ACCESS_AUDIT_ADD), grant_options, OPERANDS("PREFIX", 1, 1),
         "audit a key prefix",
-        "Makes the servers that have an --audit-log record who overwrites, deletes or exports keys "
+        "Makes the servers record who overwrites, deletes or exports keys "
         "that begin with PREFIX. Inserts and journaled adds are not recorded.",
         "wallet/");
 COMMAND(audit, remove, CHANGE(ACCESS_AUDIT_REMOVE), grant_options, OPERANDS("PREFIX", 1, 1),

@@ -120,11 +120,8 @@ enum status member_identity_past(struct storage_engine *engine, struct buf *erro
     if (identity.starts > 0 || identity.member_id)
         return security_past_load(engine, identity.starts, error, ret_past);
     /* Every program that knows TLS writes an identity before it begins a log. */
-    bool has_log = false;
-    status = find_log(engine, error, &has_log);
-    if (status == STATUS_OK)
-        *ret_past = has_log ? SECURITY_PAST_BEFORE_TLS : SECURITY_PAST_PLAINTEXT;
-    return status;
+    *ret_past = SECURITY_PAST_PLAINTEXT;
+    return STATUS_OK;
 }
 
 static enum status save_with_past(struct storage_engine *engine, enum security_past past,

@@ -81,7 +81,7 @@ enum status node_identity_past(struct storage_engine *engine, struct buf *error,
     if (status != STATUS_OK && status != STATUS_NOT_FOUND) return status;
     if (version > 1) return security_past_load(engine, identity.starts, error, ret_past);
     /* Every program that knows TLS replaces version 1 at its first start. */
-    *ret_past = version == 1 ? SECURITY_PAST_BEFORE_TLS : SECURITY_PAST_PLAINTEXT;
+    *ret_past = SECURITY_PAST_PLAINTEXT;
     return STATUS_OK;
 }
 

@@ -15,8 +15,9 @@ static enum security_past decode(struct slice bytes, uint64_t starts) {
     if (!decoder_finished(&in) || version != RECORD_VERSION || past > SECURITY_PAST_UNKNOWN ||
         checksum != checksum64(slice_make(bytes.data, bytes.len - sizeof(checksum))))
         return SECURITY_PAST_UNKNOWN;
-    if (past != SECURITY_PAST_TLS && recorded_starts != starts) return SECURITY_PAST_UNKNOWN;
-    return (enum security_past)past;
+    if (past == SECURITY_PAST_TLS) return SECURITY_PAST_TLS;
+    const bool is_known = past != SECURITY_PAST_UNKNOWN && recorded_starts == starts;
+    return is_known ? SECURITY_PAST_PLAINTEXT : SECURITY_PAST_UNKNOWN;
 }
 
 enum status security_past_load(struct storage_engine *engine, uint64_t starts, struct buf *error,

@@ -11,12 +11,11 @@
 
 #include "storage/engine.h"
 
-/* The numbers are stored. */
+/* The numbers are stored. Releases up to 0.7.0 also stored 1, which is read as PLAINTEXT. */
 enum security_past {
-    SECURITY_PAST_PLAINTEXT = 0,  /* it has never used TLS; also a new directory, and a router */
-    SECURITY_PAST_BEFORE_TLS = 1, /* the same, and its cluster was created before there was TLS */
-    SECURITY_PAST_TLS = 2,        /* it was started with certificates at least once */
-    SECURITY_PAST_UNKNOWN = 3,    /* restored, or last served by a release that keeps no record */
+    SECURITY_PAST_PLAINTEXT = 0, /* it has never used TLS; also a new directory, and a router */
+    SECURITY_PAST_TLS = 2,       /* it was started with certificates at least once */
+    SECURITY_PAST_UNKNOWN = 3,   /* restored, or last served by a release that keeps no record */
 };
 
 /* Of a directory whose identity counts `starts`. A record that is missing or damaged is UNKNOWN.

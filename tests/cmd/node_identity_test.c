@@ -174,7 +174,7 @@ Test(node_identity, forgets_a_plaintext_past_after_a_start_without_a_record) {
         cr_expect_eq(past_of(engine), SECURITY_PAST_PLAINTEXT);
         cr_assert_eq(node_identity_start(engine, past, &error, &identity), STATUS_OK);
         cr_assert_eq(node_identity_accepted(engine, &identity), STATUS_OK);
-        cr_expect_eq(past_of(engine), past);
+        cr_expect_eq(past_of(engine), past == SECURITY_PAST_TLS ? past : SECURITY_PAST_PLAINTEXT);
         identity.starts++;
         cr_assert_eq(node_identity_save(engine, &identity), STATUS_OK);
         cr_expect_eq(past_of(engine), past == SECURITY_PAST_TLS ? past : SECURITY_PAST_UNKNOWN);

@@ -7,6 +7,8 @@ HERE = pathlib.Path(__file__).resolve().parent
 # The oldest first.
 RELEASES = ["d9f6cc8c", "747247ff", "019a49df", "3931f12e", "72be4605", "301efeee", "1651f303",
             "48799125"]
+# Of the exception by which a cluster of 0.0.1 served plaintext to the network without a flag.
+WITHDRAWN = "rpc_cluster_before_tls"
 
 
 def since(release):
@@ -20,7 +22,8 @@ def having(file):
 
 
 def load(release, part):
-    return json.loads((HERE / release / f"{part}.json").read_text())
+    facts = json.loads((HERE / release / f"{part}.json").read_text())
+    return {key: fact for key, fact in facts.items() if not key.endswith(WITHDRAWN)}
 
 
 def save(release, part, facts):

@@ -118,10 +118,6 @@ class ExitCodes(unittest.TestCase):
             for service in ["router"], backup:
                 self.expect(code, "ca.crt", *service, *at, "--no-insecure", "--certs-dir", certs)
 
-    def test_a_cluster_that_may_be_from_before_tls_does_not_answer(self) -> None:
-        self.expect(MAY_PASS, "no server answers", *self.jobs(self.c.path("unused"))[0],
-                    "--no-insecure", "--placement", UNASSIGNED)
-
 
 if __name__ == "__main__":
     enter_namespace()

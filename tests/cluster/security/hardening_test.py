@@ -108,6 +108,23 @@ class Hardening(unittest.TestCase):
                         pings += 1
             self.assertGreater(pings, 0, "it was refused, and never grew old")
 
+    def test_a_server_with_tls_audits_without_a_flag(self):
+        with Cluster(nodes=1, ranges=1, secure=True) as c:
+            def records(server, action, read):
+                delete = ["delete", "wallet/ada", "--router", f"127.0.0.1:{server.port}"]
+                wait_until(f"{server.name} records {action}", lambda: cluster.run(delete)[0] == 0
+                           and f'"action":"{action}"' in read())
+
+            def file_in(directory):
+                return pathlib.Path(c.path(directory), "audit/audit.log").read_text
+            c.admin("audit", "add", "wallet/")
+            records(c.nodes[0], "audit add", file_in(c.placement.name))
+            records(c.nodes[0], "delete", file_in(c.nodes[0].name))
+            records(c.router, "delete", c.router.log)
+            c.router.kill()
+            c.router.launch(["--state-dir", c.path("state")]).wait_ready()
+            records(c.router, "delete", file_in("state"))
+
     def test_the_audit_log_is_rotated(self):
         with contextlib.closing(Cluster(nodes=1, ranges=1, secure=True)) as c:
             audit = pathlib.Path(c.path("audit/log"))

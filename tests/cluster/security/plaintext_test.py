@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Command lines without any security option: they work on loopback, and anywhere for a cluster from
-before TLS. They never open a new cluster to the network, nor one that has used TLS."""
+"""Command lines without any security option: they work on loopback. They never open a cluster to
+the network, nor one that has used TLS to plaintext."""
 
 # Only in CI: it needs several seconds of processor time.
 
@@ -11,7 +11,7 @@ import unittest
 
 import cluster
 import zones
-from cluster import Cluster, Process, free_port, wait_until
+from cluster import Cluster, free_port
 
 sys.path.append(f"{cluster.ROOT}/tests/releases")
 try:
@@ -21,7 +21,6 @@ except ModuleNotFoundError as missing:
     cluster.skip(str(missing))
 
 ANYWHERE = ["--insecure", "--insecure-listen-anywhere"]
-LOUD = "insecure_cluster_before_tls"
 
 
 def run_bare(*arguments):
@@ -93,47 +92,19 @@ class BeyondLoopback(Refusals):
         if zones.INSIDE not in os.environ:
             self.skipTest("no network namespace can be made")
 
-    def expect_clients(self, servers):
-        for command in (["admin", "status", "--placement", servers.placement_address],
-                        ["admin", "metrics", "--address", f"{zones.HUB}:{servers.nodes[-1].port}"],
-                        ["get", "a/balance", "--router", servers.router_address],
-                        ["bench", "verify", "--ledger", servers.path("hot-issuer-late.ledger"),
-                         "--router", servers.router_address]):
-            code, _, err = run_bare(*command)
-            self.assertEqual(code, 0, err)
-            self.assertIn("WARNING: plaintext", err)
-
-    def test_a_cluster_from_before_tls_keeps_its_lines(self):
+    def test_a_cluster_from_before_tls_needs_both_options(self):
         with stored.unpacked("d9f6cc8c") as (servers, _):
             move_all(servers)
-            self.expect_clients(servers.start())
-            servers.nodes.append(move_beyond_loopback(servers.make_node(4)).start())
-            servers.members.append(move_beyond_loopback(servers.make_member(2)).start())
-            servers.crash()
-            # The order does not matter, and the new member knows the cluster's age as well.
-            at = servers.router.arguments.index("--placement") + 1
-            servers.router.arguments[at] += f",{zones.HUB}:{servers.members[1].port}"
-            servers.router.launch()
-            wait_until("the router waits", lambda: "what=cluster_age" in servers.router.log())
-            servers.members[1].start()
-            servers.router.wait_ready()
-            for process in (servers.placement, *servers.nodes):
-                process.launch()
+            for process in servers.processes():
+                self.refuses(process.arguments, "--insecure-listen-anywhere")
+                process.launch(ANYWHERE)
             for process in servers.processes():
                 process.wait_ready()
-                self.assertEqual(process.log().count(LOUD), 2, process.name)
             servers.wait_led()
-            self.expect_clients(servers)
-
-    def test_its_lines_end_with_its_first_certificate(self):
-        with stored.unpacked("d9f6cc8c") as (servers, _):
-            move_all(servers)
-            servers.cert("create-ca")
-            servers.placement.launch(["--certs-dir", servers.issue("placement", "placement"),
-                                      "--tls-mode", "allow", *ANYWHERE]).wait_ready()
-            self.refuses(servers.router.arguments, "--insecure-listen-anywhere")
-            servers.placement.kill()
-            self.refuses(servers.placement.arguments, "has been served with TLS")
+            get = ["get", "a/balance", "--router", servers.router_address]
+            self.refuses(get, "not a loopback address")
+            code, _, err = run_bare(*get, "--insecure")
+            self.assertEqual(code, 0, err)
 
     def test_a_new_cluster_needs_both_options(self):
         servers = Servers(nodes=1)
@@ -159,13 +130,9 @@ class BeyondLoopback(Refusals):
     def test_nothing_of_a_secure_cluster_turns_to_plaintext(self):
         with Cluster(nodes=1, ranges=1, secure=True) as c:
             address = f"{zones.HUB}:{free_port()}"
-            router = Process("forgetful", c.directory, [
-                "router", "--listen", address, "--placement", c.placement_address], 0, NO_OPTIONS)
-            router.launch()
-            wait_until("the router waits", lambda: "what=cluster_age" in router.log())
-            self.refuses(["get", "k", "--router", address], "no server answers")
-            self.assertEqual(router.stop(), 0)
-            self.assertFalse(os.path.exists(router.ready_path))
+            self.refuses(["router", "--listen", address, "--placement", c.placement_address],
+                         "--insecure-listen-anywhere")
+            self.refuses(["get", "k", "--router", address], "not a loopback address")
 
 
 if __name__ == "__main__":
