@@ -5,6 +5,7 @@ placement_sources = files(
   'metrics.c',
   'driver/admin_leaders.c',
   'driver/admin_operators.c',
+  'driver/drains.c',
   'driver/driver.c',
   'driver/driver_admin.c',
   'driver/driver_apply.c',

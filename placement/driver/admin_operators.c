@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "placement/admin.h"
+#include "placement/driver/drains.h"
 #include "placement/plan/view.h"
 #include "placement/report/admin_ranges.h"
 #include "placement/service/service.h"
@@ -82,6 +83,10 @@ enum status placement_driver_begin_operator(struct placement_driver *driver,
         *ret_id = earlier->operator_id;
         return STATUS_OK;
     }
+    const bool shrinks = is_kind(request, "move") && !request->to_node && !request->force;
+    if (shrinks && placement_driver_check_shrinking(driver, view, &view->ranges[at],
+                                                    request->from_node) != STATUS_OK)
+        return STATUS_INVALID;
     enum status status = planner_add(planner, view, request->range_id, steps, count, request->value,
                                      request->force, &driver->text, ret_id);
     if (status == STATUS_EXISTS && earlier)

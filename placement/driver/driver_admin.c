@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/config/quantity.h"
+#include "placement/driver/drains.h"
 #include "placement/driver/unchanged.h"
 #include "placement/plan/view.h"
 #include "placement/report/admin_access.h"
@@ -308,6 +309,8 @@ static enum status check_node_change(struct placement_driver *driver,
     }
     change->field = PLACEMENT_NODE_STATE;
     if (!read_state(request->value, &change->state, text)) return STATUS_INVALID;
+    if (change->state == PLACEMENT_NODE_DRAINING && !request->force)
+        return placement_driver_check_drain(driver, node->node_id);
     return change->state == PLACEMENT_NODE_GONE ? check_forgotten(driver, node, request->force)
                                                 : STATUS_OK;
 }

@@ -159,10 +159,10 @@ static bool could_take(const struct plan_view *view, const struct plan_range *ra
 }
 
 /* A live replica moves only while all others answer (drain.c). Dead ones are replaced one by one,
- * whatever becomes of the other dead ones (repair.c). */
+ * whatever becomes of the other dead ones (repair.c). A drained node may stop at any moment. */
 static bool keeps_voter(const struct plan_node *node, const struct plan_node *leaving) {
     if (!answers(leaving)) return answers(node) || node->state != PLAN_NODE_REMOVING;
-    return answers(node) && node->state != PLAN_NODE_REMOVING;
+    return answers(node) && node->state == PLAN_NODE_UP;
 }
 
 uint32_t plan_shortage_without(const struct plan_view *view, const struct plan_range *range,

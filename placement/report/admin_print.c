@@ -56,7 +56,7 @@ static void answer_skipped(uint64_t node_id, cJSON *nodes, struct buf *lines) {
     buf_printf(lines, "no node %" PRIu64 " has registered since placement was restored\n", node_id);
 }
 
-/* Ranges that have a quorum only with this node, because others are away. */
+/* Ranges that have a quorum only with this node, because others are away or may stop. */
 static uint32_t count_dependent(const struct plan_view *view, uint64_t node_id) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < view->range_count; i++) {
@@ -68,10 +68,13 @@ static uint32_t count_dependent(const struct plan_view *view, uint64_t node_id) 
             if (range->replicas[j].role == PLAN_LEARNER) continue;
             voters++;
             if (node == PLAN_NOWHERE || !view->nodes[node].alive) continue;
+            if (view->nodes[node].node_id == node_id)
+                here = true;
+            else if (view->nodes[node].state != PLAN_NODE_UP)
+                continue;
             live++;
-            here = here || view->nodes[node].node_id == node_id;
         }
-        count += here && live < voters && live == voters / 2 + 1;
+        count += here && live < voters && live <= voters / 2 + 1;
     }
     return count;
 }

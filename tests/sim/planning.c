@@ -63,7 +63,9 @@ static void set_state(struct sim_member *leader, struct sim_node *node) {
     struct placement_admin_request request = {.what = PLACEMENT_ADMIN_NODE_SET,
                                               .node = slice_from_text(id),
                                               .key = SLICE_LITERAL("state"),
-                                              .value = slice_from_text(names[wanted_state(node)])};
+                                              .value = slice_from_text(names[wanted_state(node)]),
+                                              .force =
+                                                  wanted_state(node) == PLACEMENT_NODE_DRAINING};
     placement_driver_admin(leader->driver, &request, sim_host_now_us(&leader->host), on_state_set,
                            node);
 }

@@ -28,8 +28,9 @@ static const struct config_option watch_options[] = {SESSION_WATCH, SESSION_OPTI
 static const struct config_option remove_options[] = {FORCE_CROWDING, SESSION_WAIT,
                                                       SESSION_OPTIONS};
 static const struct config_option drain_options[] = {
-    FORCE("succeed even if stopping the node would cost ranges their quorum"), SESSION_WAIT,
-    SESSION_OPTIONS};
+    FORCE("succeed even if stopping the node, and the other drained nodes, would cost ranges their "
+          "quorum"),
+    SESSION_WAIT, SESSION_OPTIONS};
 static const struct config_option forget_options[] = {CONFIRM_OPTION(struct node_options),
                                                       SESSION_OPTIONS};
 static const struct config_option decommission_options[] = {
@@ -99,7 +100,7 @@ static bool may_stop(const struct admin_asker *asker, const struct placement_rep
     if (answer->quorum_needs > 0) {
         buf_printf(out,
                    AWAIT_NEXT_LINE "%" PRIu64 " ranges would be unavailable without it: start the "
-                                   "nodes that are down, or give --force",
+                                   "nodes that are down and undrain the others, or give --force",
                    answer->quorum_needs);
         return false;
     }

@@ -67,19 +67,28 @@ static void drain_range(struct plan_round *round, uint32_t range) {
     }
 }
 
-/* A node is drained to be stopped: not now, if another is away and the quorum needs this one. */
+static bool is_drained_voter(const struct plan_round *round, const struct plan_replica *replica) {
+    return replica->role == PLAN_VOTER && plan_node_answers(round, replica->node) &&
+           round->view->nodes[replica->node].state == PLAN_NODE_DRAINING;
+}
+
+/* A node is drained to be stopped: not now, if another is away or drained too, and the quorum needs
+ * this one. */
 static void warn_of_quorum(struct plan_round *round, uint32_t range) {
     const struct plan_range *row = &round->view->ranges[range];
-    uint32_t live = plan_live_voters(round, range), voters = 0;
-    for (uint32_t i = 0; i < row->replica_count; i++)
-        voters += row->replicas[i].role == PLAN_VOTER;
-    if (live == voters || live != voters / 2 + 1) return;
+    uint32_t live = plan_live_voters(round, range), voters = 0, drained = 0;
     for (uint32_t i = 0; i < row->replica_count; i++) {
-        uint32_t node = row->replicas[i].node;
-        if (row->replicas[i].role == PLAN_VOTER && plan_node_answers(round, node) &&
-            round->view->nodes[node].state == PLAN_NODE_DRAINING)
-            plan_problem(round->planner, round->view->nodes[node].node_id, row->range_id,
-                         "loses its quorum if this node is stopped: start the silent nodes first");
+        voters += row->replicas[i].role == PLAN_VOTER;
+        drained += is_drained_voter(round, &row->replicas[i]);
+    }
+    if (live <= voters / 2 || live > voters / 2 + drained || (live == voters && drained < 2))
+        return;
+    for (uint32_t i = 0; i < row->replica_count; i++) {
+        if (!is_drained_voter(round, &row->replicas[i])) continue;
+        plan_problem(
+            round->planner, round->view->nodes[row->replicas[i].node].node_id, row->range_id, "%s",
+            drained > 1 ? "loses its quorum if the drained nodes are stopped: undrain all but one"
+                        : "loses its quorum if this node is stopped: start the silent nodes first");
     }
 }
 

@@ -47,6 +47,10 @@ class RollingRestart(unittest.TestCase):
             self.assertEqual(code, 1, text)
             self.assertIn(f"need it until node {c.word(c.node_id(0))} has caught up", text)
             leader_id = c.status()["ranges"][0]["leader_node"]
+            code, text = admin(c, "node", "drain", leader_id)
+            self.assertEqual(code, 1, text)
+            self.assertIn(f"node undrain {follower_id}`, or give --force", text)
+            c.admin("node", "undrain", follower_id)
             code, text = admin(c, "node", "drain", leader_id, "--timeout-s", 40)
             self.assertEqual(code, 0, text)
             self.assertEqual(admin(c, "status", "--check")[0], 0)

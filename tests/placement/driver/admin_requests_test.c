@@ -277,3 +277,30 @@ Test(placement_admin_requests, followers_are_pinned_only_when_all_members_unders
               &result);
     cr_assert_eq(settled(&result), STATUS_MISMATCH);
 }
+
+Test(placement_admin_requests, a_drained_node_counts_as_gone) {
+    cr_assert_eq(SET_STATE("2", "draining", false), STATUS_OK);
+    report_all();
+    cr_assert_eq(SET_STATE("3", "draining", false), STATUS_INVALID);
+    cr_assert(strstr(result.text, "2 ranges") && strstr(result.text, "undrain 2`"));
+    cr_assert(!ASK(NODES, .node = TEXT("3")) && strstr(result.text, "\"shortage\""));
+    cr_assert_eq(ADD("move", .from_node = 3), STATUS_INVALID);
+    cr_assert(strstr(result.text, "undrain 2`"));
+    report_all();
+    cr_assert_eq(SET_STATE("2", "draining", false), STATUS_OK, "again");
+    cr_assert_eq(SET_STATE("4", "draining", false), STATUS_OK, "it shares no range");
+    cr_assert_eq(SET_STATE("2", "removing", false), STATUS_OK);
+    cr_assert_eq(SET_STATE("3", "draining", false), STATUS_INVALID);
+    cr_assert_eq(SET_STATE("3", "draining", true), STATUS_OK);
+}
+
+Test(placement_admin_requests, of_two_drains_at_once_only_one_is_proposed) {
+    struct result first;
+    call_admin((struct placement_admin_request){PLACEMENT_ADMIN_NODE_SET, TEXT("2"), TEXT("state"),
+                                                TEXT("draining")},
+               &first);
+    cr_assert_not(first.answered);
+    cr_assert_eq(SET_STATE("3", "draining", false), STATUS_BUSY);
+    cr_assert_eq(settled(&first), STATUS_OK);
+    cr_assert_eq(SET_STATE("3", "draining", false), STATUS_INVALID);
+}

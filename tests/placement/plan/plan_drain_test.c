@@ -95,6 +95,12 @@ Test(plan_drain, warns_when_a_quorum_needs_the_node) {
     cr_assert(cluster_says(&cluster, "loses its quorum"));
 }
 
+Test(plan_drain, warns_when_a_quorum_needs_one_of_two_drained_nodes) {
+    cluster_node(&cluster, 2)->state = cluster_node(&cluster, 3)->state = PLAN_NODE_DRAINING;
+    cluster_round(&cluster);
+    cr_assert(cluster_says(&cluster, "undrain all but one"));
+}
+
 static void refuse_operator_of_first_range(enum plan_scheduler scheduler) {
     const struct plan_operator *operator_ = planner_operator(cluster.planner, 1);
     cr_assert(operator_ && operator_->scheduler == scheduler);

@@ -158,7 +158,8 @@ static void set_state(struct trial *trial, const char *state) {
     ask(trial, (struct placement_admin_request){.what = PLACEMENT_ADMIN_NODE_SET,
                                                 .node = slice_from_text(trial->node_id),
                                                 .key = SLICE_LITERAL("state"),
-                                                .value = slice_from_text(state)});
+                                                .value = slice_from_text(state),
+                                                .force = strcmp(state, "draining") == 0});
 }
 
 static void drain_node(struct trial *trial) {
