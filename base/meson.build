@@ -18,6 +18,7 @@ base_sources = files(
   'tuple_format.c',
   'utf8.c',
   'access/access.c',
+  'access/access_bounds.c',
   'access/access_change.c',
   'access/access_limits.c',
   'access/access_parts.c',

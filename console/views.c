@@ -1,5 +1,8 @@
 #include "console/views.h"
 
+#include <stdlib.h>
+
+#include "base/assert.h"
 #include "console/contention.h"
 #include "console/history.h"
 
@@ -31,6 +34,10 @@ static uint64_t node_of(struct console_call *call) {
     return console_number(&call->parameters, "node", (struct console_bounds){1, UINT64_MAX, 0});
 }
 
+static struct access_lister lister_of(const struct console_call *call) {
+    return (struct access_lister){call->viewer.policy, slice_from_text(call->viewer.user)};
+}
+
 /* ---- the cluster ---- */
 
 static void renew_status(struct console_call *call) {
@@ -38,9 +45,39 @@ static void renew_status(struct console_call *call) {
     json_add_u64(call->json, "age_ms", (call->now_us - call->status->made_us) / 1000);
 }
 
+static struct slice take_key(cJSON *range, const char *name, struct arena *arena) {
+    cJSON *item = cJSON_DetachItemFromObjectCaseSensitive(range, name);
+    struct buf key = {0};
+    ASSERT(console_unescape(cJSON_GetStringValue(item), &key));
+    const struct slice taken = arena_copy(arena, slice_from_buf(&key));
+    buf_done(&key);
+    cJSON_Delete(item);
+    return taken;
+}
+
+/* All viewers share the status, so the answer gets a copy of the part that has bounds. */
+static void hide_unavailable(const struct access_lister *lister, cJSON *overview) {
+    cJSON *copy = cJSON_Duplicate(cJSON_GetObjectItemCaseSensitive(overview, "availability"), true);
+    ASSERT(copy && cJSON_ReplaceItemInObjectCaseSensitive(overview, "availability", copy));
+    struct arena arena = {0};
+    cJSON *range;
+    cJSON_ArrayForEach(range, cJSON_GetObjectItemCaseSensitive(copy, "unavailable")) {
+        const uint64_t id =
+            strtoull(cJSON_GetObjectItemCaseSensitive(range, "id")->valuestring, NULL, 10);
+        struct access_bounds bounds = {take_key(range, "start", &arena),
+                                       take_key(range, "end", &arena)};
+        bounds = access_bounds_show(lister, id, bounds, &arena);
+        json_add_escaped(range, "start", bounds.start);
+        json_add_escaped(range, "end", bounds.end);
+    }
+    arena_done(&arena);
+}
+
 static void answer_overview(struct console_call *call) {
+    const struct access_lister lister = lister_of(call);
     renew_status(call);
     console_add_overview(call->status, call->json);
+    if (!access_bounds_shows_all(&lister)) hide_unavailable(&lister, call->json);
 }
 
 static void answer_nodes(struct console_call *call) {
@@ -67,7 +104,8 @@ static void answer_ranges(struct console_call *call) {
         [PLACEMENT_BY_LOAD] = "load",     [PLACEMENT_BY_PROBLEM] = "problem"};
     static const char *const directions[] = {"ascending", "descending", NULL};
     struct console_parameters *parameters = &call->parameters;
-    struct placement_range_search search = {.page = page_of(call)};
+    const struct access_lister lister = lister_of(call);
+    struct placement_range_search search = {.page = page_of(call), .lister = &lister};
     struct buf text = {0};
     console_key(parameters, "search", &text);
     search.text = slice_from_buf(&text);
@@ -79,7 +117,8 @@ static void answer_ranges(struct console_call *call) {
 }
 
 static void answer_keyspace(struct console_call *call) {
-    placement_inspect_keyspace(call->collector->driver, SEGMENTS_MAX, call->json);
+    const struct access_lister lister = lister_of(call);
+    placement_inspect_keyspace(call->collector->driver, &lister, SEGMENTS_MAX, call->json);
 }
 
 /* ---- load ---- */
@@ -238,7 +277,8 @@ static void answer_slow_writes(struct console_call *call) {
 }
 
 static void answer_events(struct console_call *call) {
-    placement_inspect_events(call->collector->driver, node_of(call), page_of(call),
+    const struct access_lister lister = lister_of(call);
+    placement_inspect_events(call->collector->driver, &lister, node_of(call), page_of(call),
                              call->wall_offset_ms, call->json);
 }
 

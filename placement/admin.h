@@ -51,6 +51,8 @@ enum placement_admin_what {
     PLACEMENT_ADMIN_UPGRADE_FINALIZE = 41, /* likewise; asking again is harmless */
 };
 
+struct access_lister;
+
 struct placement_admin_request {
     enum placement_admin_what what;
     struct slice node; /* name, address or id */
@@ -60,7 +62,10 @@ struct placement_admin_request {
     struct placement_rule rule;
     struct access_change access;
     struct slice start;
-    /* A move may leave no voter to spare; an emptied node is forgotten although it runs. */
+    /* For RANGES: whose bounds are shown; NULL: all. The server sets it, and no client sends it. */
+    const struct access_lister *lister;
+    /* A move may leave no voter to spare; an emptied node is forgotten although it runs; a node is
+     * drained although others are. */
     bool force;
     /* The fingerprint of what the asker saw (state/fingerprint.h); 0: any. A rule, labels, a
      * setting or limits that have changed since are not replaced: the answer is EXISTS. From

@@ -23,6 +23,7 @@ placement_sources = files(
   'report/isolated.c',
   'report/admin_ranges.c',
   'report/advice.c',
+  'report/bounds.c',
   'report/amend.c',
   'report/backlog.c',
   'report/decode.c',

@@ -2,6 +2,7 @@
  * cannot settle: a write that spans ranges, and a lock in the way. */
 #include "router/coordinator/coordinator.h"
 #include "router/core/core.h"
+#include "router/denied_key.h"
 #include "router/entry.h"
 #include "router/expiring/expiring.h"
 #include "router/once/once.h"
@@ -197,6 +198,12 @@ void router_set_cluster_version(struct router *router, uint32_t version) {
 void router_no_range(struct router *router, uint64_t range_id, uint64_t now_us) {
     bool outermost = router_enter(router, now_us);
     router_on_no_range(router, range_id);
+    router_leave(router, outermost);
+}
+
+void router_deny_key(struct router *router, struct slice key, struct slice text, uint64_t now_us) {
+    bool outermost = router_enter(router, now_us);
+    router_on_denied_key(router, key, text);
     router_leave(router, outermost);
 }
 

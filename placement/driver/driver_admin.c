@@ -60,9 +60,6 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
     case PLACEMENT_ADMIN_SETTING_SET:
         placement_answer_settings(driver, only, &answer);
         break;
-    case PLACEMENT_ADMIN_RANGES:
-        placement_answer_ranges(driver, only, &answer);
-        break;
     case PLACEMENT_ADMIN_RULES:
     case PLACEMENT_ADMIN_RULE_SET:
     case PLACEMENT_ADMIN_RULE_WITHIN:
@@ -86,6 +83,7 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
         break;
     case PLACEMENT_ADMIN_ACCESS_CHANGE: /* tell_changed */
     case PLACEMENT_ADMIN_BACKUP:        /* tell_backup */
+    case PLACEMENT_ADMIN_RANGES:        /* tell_page */
         break;
     }
     json_print_take(&json, answer.json);
@@ -136,10 +134,17 @@ void placement_driver_tell_again(struct placement_driver *driver,
              ctx);
 }
 
-static void tell_page(const struct admin_call *call, enum access_row_kind kind) {
+static void tell_page(const struct admin_call *call) {
+    const struct placement_admin_request *request = call->request;
     struct buf lines = {0}, json = {0};
     struct placement_answer answer = {.lines = &lines, .json = json_object()};
-    placement_answer_access(call->driver, kind, SLICE_EMPTY, call->request->start, &answer);
+    if (request->what == PLACEMENT_ADMIN_RANGES)
+        placement_answer_ranges(call->driver, request->lister, request->start, &answer);
+    else
+        placement_answer_access(call->driver,
+                                request->what == PLACEMENT_ADMIN_USERS ? ACCESS_ROW_USER
+                                                                       : ACCESS_ROW_ROLE,
+                                SLICE_EMPTY, request->start, &answer);
     json_print_take(&json, answer.json);
     call->done(call->ctx, &(struct placement_admin_reply){.text = slice_from_buf(&lines),
                                                           .json = slice_from_buf(&json)});
@@ -660,7 +665,7 @@ void placement_driver_run_admin(struct placement_driver *driver, struct placemen
         finalize_upgrade(&call);
         return;
     case PLACEMENT_ADMIN_RANGES:
-        tell(driver, request->what, request->start, 0, done, ctx);
+        tell_page(&call);
         return;
     case PLACEMENT_ADMIN_BACKUP:
         tell_backup(&call);
@@ -668,8 +673,7 @@ void placement_driver_run_admin(struct placement_driver *driver, struct placemen
     case PLACEMENT_ADMIN_USERS:
     case PLACEMENT_ADMIN_ROLES:
         if (request->start.len > 0)
-            tell_page(&call,
-                      request->what == PLACEMENT_ADMIN_USERS ? ACCESS_ROW_USER : ACCESS_ROW_ROLE);
+            tell_page(&call);
         else
             tell(driver, request->what, request->key, 0, done, ctx);
         return;

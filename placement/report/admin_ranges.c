@@ -11,6 +11,7 @@
 #include "base/prng.h"
 #include "placement/plan/exposure.h"
 #include "placement/plan/view.h"
+#include "placement/report/bounds.h"
 #include "placement/report/majority.h"
 #include "placement/report/status_print.h"
 #include "placement/service/service.h"
@@ -169,10 +170,14 @@ void placement_add_replicas(const struct placement_descriptor *descriptor, cJSON
     }
 }
 
-static void add_descriptor(cJSON *object, const struct placement_descriptor *descriptor) {
+static void add_descriptor(cJSON *object, const struct access_lister *lister,
+                           const struct placement_descriptor *descriptor) {
+    struct arena arena = {0};
+    const struct access_bounds bounds = placement_bounds_of(lister, descriptor, &arena);
     json_add_u64(object, "id", descriptor->range_id);
-    json_add_escaped(object, "start", slice_from_buf(&descriptor->start));
-    json_add_escaped(object, "end", slice_from_buf(&descriptor->end));
+    json_add_escaped(object, "start", bounds.start);
+    json_add_escaped(object, "end", bounds.end);
+    arena_done(&arena);
     json_add_u64(object, "conf_version", descriptor->epoch.conf_version);
     json_add_u64(object, "span_version", descriptor->epoch.span_version);
     json_add_bool(object, "joint", descriptor->joint);
@@ -237,12 +242,12 @@ uint32_t placement_range_severity(const struct plan_view *view, const struct pla
                       (uint64_t)row_count * view->node_count <= ISOLATION_PAIRS_MAX);
 }
 
-void placement_add_range(const struct placement_driver *driver,
+void placement_add_range(const struct placement_driver *driver, const struct access_lister *lister,
                          const struct placement_survey *survey,
                          const struct placement_descriptor *descriptor, cJSON *list) {
     struct plan_range row = placement_range_row(driver, survey, descriptor);
     cJSON *object = json_add_object(list, NULL);
-    add_descriptor(object, descriptor);
+    add_descriptor(object, lister, descriptor);
     const struct placement_view_range *range =
         placement_view_range(&driver->view, descriptor->range_id);
     json_add_u64(object, "leader_term", range->leader_term);
@@ -254,8 +259,8 @@ void placement_add_range(const struct placement_driver *driver,
     add_figures(object, &survey->view, &row, descriptor);
 }
 
-void placement_answer_ranges(struct placement_driver *driver, struct slice start,
-                             struct placement_answer *answer) {
+void placement_answer_ranges(struct placement_driver *driver, const struct access_lister *lister,
+                             struct slice start, struct placement_answer *answer) {
     const struct placement_spans *spans = &driver->view.spans;
     struct placement_survey survey = placement_ranges_survey(driver);
     cJSON *list = json_add_array(answer->json, "ranges");
@@ -264,10 +269,13 @@ void placement_answer_ranges(struct placement_driver *driver, struct slice start
     for (uint32_t at = placement_spans_at(spans, start); at < spans->count; at++, count++) {
         const struct placement_descriptor *descriptor = &spans->pieces[at]->descriptor;
         if (count == PAGE_RANGES_MAX || key_bytes >= PAGE_KEY_BYTES_MAX) {
-            json_add_hex(answer->json, "next", slice_from_buf(&descriptor->start));
+            struct arena arena = {0};
+            json_add_hex(answer->json, "next",
+                         placement_bounds_of(lister, descriptor, &arena).start);
+            arena_done(&arena);
             break;
         }
-        placement_add_range(driver, &survey, descriptor, list);
+        placement_add_range(driver, lister, &survey, descriptor, list);
         key_bytes += descriptor->start.len + descriptor->end.len;
     }
     buf_printf(answer->lines, "%u ranges\n", count);

@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_PLACEMENT_ADMIN_RANGES_H
 #define FLOTILLA_PLACEMENT_ADMIN_RANGES_H
 
+#include "base/access/access_bounds.h"
 #include "placement/report/admin_print.h"
 #include "placement/view/survey.h"
 
@@ -12,7 +13,8 @@ struct placement_survey placement_ranges_survey(struct placement_driver *driver)
 struct plan_range placement_range_row(const struct placement_driver *driver,
                                       const struct placement_survey *survey,
                                       const struct placement_descriptor *descriptor);
-void placement_add_range(const struct placement_driver *driver,
+/* `lister` here and below: as in base/access/access_bounds.h. */
+void placement_add_range(const struct placement_driver *driver, const struct access_lister *lister,
                          const struct placement_survey *survey,
                          const struct placement_descriptor *descriptor, cJSON *list);
 /* 0: the range has no problem. The worse, the higher. `row_count`: how many the caller judges in
@@ -39,8 +41,8 @@ void placement_add_availability(const struct plan_view *view, const struct plan_
                                 const struct placement_descriptor *descriptor, cJSON *object);
 
 /* One page, from the range that has the key `start` on. */
-void placement_answer_ranges(struct placement_driver *driver, struct slice start,
-                             struct placement_answer *answer);
+void placement_answer_ranges(struct placement_driver *driver, const struct access_lister *lister,
+                             struct slice start, struct placement_answer *answer);
 
 /* Steps that put the replicas and the leader of a range on random nodes, within its rule and with
  * no worse isolation. Returns their number; 0: no node may lead it. */

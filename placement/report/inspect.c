@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "placement/driver.h"
 #include "placement/report/admin_ranges.h"
+#include "placement/report/bounds.h"
 #include "placement/service/node_names.h"
 
 /* What the map shows of a key, and what a search reads of it: users choose how long keys are. */
@@ -22,14 +23,23 @@ static const struct placement_descriptor *descriptor_at(const struct placement_d
     return &driver->view.spans.pieces[at]->descriptor;
 }
 
-static struct slice shortened(const struct buf *key) {
-    return slice_make(key->data, key->len < KEY_HEAD_BYTES ? key->len : KEY_HEAD_BYTES);
+static struct slice shortened(struct slice key) {
+    return slice_make(key.data, key.len < KEY_HEAD_BYTES ? key.len : KEY_HEAD_BYTES);
 }
 
 /* ---- searching ---- */
 
 static bool contains(struct slice key, struct slice text) {
     return key.len >= text.len && memmem(key.data, key.len, text.data, text.len);
+}
+
+static bool start_contains(const struct placement_range_search *search,
+                           const struct placement_descriptor *descriptor) {
+    struct arena arena = {0};
+    const struct slice start = placement_bounds_of(search->lister, descriptor, &arena).start;
+    const bool is_found = contains(shortened(start), search->text);
+    arena_done(&arena);
+    return is_found;
 }
 
 /* 0: the text is no id. */
@@ -78,12 +88,13 @@ static int compare_matches(const void *left, const void *right) {
 static uint32_t find(struct placement_driver *driver, const struct placement_survey *survey,
                      const struct placement_range_search *search, struct match *ret_matches) {
     uint32_t holder = placement_spans_at(&driver->view.spans, search->text), count = 0;
+    if (!access_bounds_may_find(search->lister, search->text)) holder = UINT32_MAX;
     uint64_t id = id_in(search->text);
     for (uint32_t at = 0; at < driver->view.spans.count; at++) {
         const struct placement_descriptor *descriptor = descriptor_at(driver, at);
         if (search->node_id && !placement_descriptor_on_node(descriptor, search->node_id)) continue;
         if (search->text.len == 0 || at == holder || descriptor->range_id == id ||
-            contains(shortened(&descriptor->start), search->text))
+            start_contains(search, descriptor))
             ret_matches[count++] = (struct match){rank_of(driver, survey, search, at), at};
     }
     qsort(ret_matches, count, sizeof(ret_matches[0]), compare_matches);
@@ -101,7 +112,7 @@ void placement_inspect_ranges(struct placement_driver *driver,
     json_add_u64(object, "total", count);
     for (uint64_t i = page.offset; i < count && i - page.offset < page.limit; i++) {
         const struct placement_descriptor *descriptor = descriptor_at(driver, matches[i].at);
-        placement_add_range(driver, &survey, descriptor, list);
+        placement_add_range(driver, search->lister, &survey, descriptor, list);
         key_bytes += descriptor->start.len + descriptor->end.len;
         if (key_bytes >= PLACEMENT_PAGE_KEY_BYTES) break;
     }
@@ -114,8 +125,8 @@ void placement_inspect_ranges(struct placement_driver *driver,
 static void add_unavailable(const struct placement_survey *survey, const struct plan_range *row,
                             const struct placement_descriptor *descriptor, cJSON *object) {
     json_add_u64(object, "id", descriptor->range_id);
-    json_add_escaped(object, "start", shortened(&descriptor->start));
-    json_add_escaped(object, "end", shortened(&descriptor->end));
+    json_add_escaped(object, "start", shortened(slice_from_buf(&descriptor->start)));
+    json_add_escaped(object, "end", shortened(slice_from_buf(&descriptor->end)));
     placement_add_replicas(descriptor, object);
     placement_add_availability(&survey->view, row, descriptor, object);
 }
@@ -193,12 +204,17 @@ static void measure(struct placement_driver *driver, struct segment *segment) {
     }
 }
 
-static void add_segment(const struct placement_driver *driver, const struct segment *segment,
-                        cJSON *list) {
+static void add_segment(const struct placement_driver *driver, const struct access_lister *lister,
+                        const struct segment *segment, cJSON *list) {
     const struct placement_descriptor *first = descriptor_at(driver, segment->first);
+    struct arena arena = {0};
+    struct access_bounds bounds = {slice_from_buf(&first->start),
+                                   slice_from_buf(&descriptor_at(driver, segment->end - 1)->end)};
+    bounds = access_bounds_show(lister, first->range_id, bounds, &arena);
     cJSON *object = json_add_object(list, NULL);
-    json_add_escaped(object, "start", shortened(&first->start));
-    json_add_escaped(object, "end", shortened(&descriptor_at(driver, segment->end - 1)->end));
+    json_add_escaped(object, "start", shortened(bounds.start));
+    json_add_escaped(object, "end", shortened(bounds.end));
+    arena_done(&arena);
     json_add_u64(object, "first_range", first->range_id);
     json_add_u64(object, "ranges", segment->end - segment->first);
     json_add_u64(object, "ranges_without_leader", segment->unled);
@@ -206,15 +222,15 @@ static void add_segment(const struct placement_driver *driver, const struct segm
     json_add_u64(object, "leader_node", segment->leader_node);
 }
 
-void placement_inspect_keyspace(struct placement_driver *driver, uint32_t segments_max,
-                                cJSON *object) {
+void placement_inspect_keyspace(struct placement_driver *driver, const struct access_lister *lister,
+                                uint32_t segments_max, cJSON *object) {
     uint32_t count = driver->view.spans.count, each = (count + segments_max - 1) / segments_max;
     cJSON *list = json_add_array(object, "segments");
     for (uint32_t first = 0; first < count; first += each) {
         struct segment segment = {.first = first,
                                   .end = count - first < each ? count : first + each};
         measure(driver, &segment);
-        add_segment(driver, &segment, list);
+        add_segment(driver, lister, &segment, list);
     }
 }
 
@@ -257,13 +273,18 @@ void placement_inspect_node_names(const struct placement_driver *driver, cJSON *
 
 /* ---- events ---- */
 
-static void add_text(cJSON *item, const struct buf *text) {
-    struct buf ended = buf_from_slice(slice_from_buf(text));
+static void add_text(cJSON *item, const struct placement_event *event, bool with_keys) {
+    const struct buf *text = &event->text;
+    const size_t resumes_at = event->keys_at + (with_keys ? 0 : event->keys_len);
+    struct buf ended = buf_from_slice(slice_make(text->data, event->keys_at));
+    if (resumes_at < text->len)
+        buf_append(&ended, slice_make(text->data + resumes_at, text->len - resumes_at));
     json_add_text(item, "text", buf_text(&ended));
     buf_done(&ended);
 }
 
-void placement_inspect_events(const struct placement_driver *driver, uint64_t node_id,
+void placement_inspect_events(const struct placement_driver *driver,
+                              const struct access_lister *lister, uint64_t node_id,
                               struct placement_page page, uint64_t wall_offset_ms, cJSON *object) {
     const struct placement_events *events = &driver->events;
     uint64_t kept = events->count < PLACEMENT_EVENTS_MAX ? events->count : PLACEMENT_EVENTS_MAX;
@@ -283,7 +304,7 @@ void placement_inspect_events(const struct placement_driver *driver, uint64_t no
         json_add_u64(item, "range", event->range_id);
         json_add_u64(item, "from_node", event->from_node);
         json_add_u64(item, "to_node", event->to_node);
-        add_text(item, &event->text);
+        add_text(item, event, access_bounds_shows_all(lister));
     }
     json_add_u64(object, "total", total);
 }

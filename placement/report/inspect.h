@@ -1,8 +1,10 @@
 /* What the console shows of placement, added to a JSON object; docs/console.md has the fields.
- * Nothing here changes the cluster. The driver's thread. */
+ * A `lister` sees bounds as base/access/access_bounds.h says. Nothing here changes the cluster.
+ * The driver's thread. */
 #ifndef FLOTILLA_PLACEMENT_INSPECT_H
 #define FLOTILLA_PLACEMENT_INSPECT_H
 
+#include "base/access/access_bounds.h"
 #include "base/json.h"
 
 struct placement_driver;
@@ -13,7 +15,8 @@ struct placement_page {
 
 /* Any member. The newest first. `wall_offset_ms` makes Unix time of the driver's time.
  * `node_id`: only the events of this node; 0: all. */
-void placement_inspect_events(const struct placement_driver *driver, uint64_t node_id,
+void placement_inspect_events(const struct placement_driver *driver,
+                              const struct access_lister *lister, uint64_t node_id,
                               struct placement_page page, uint64_t wall_offset_ms, cJSON *object);
 
 /* Any member. Adds {id, name} to `list` for each node that has been given a name. */
@@ -42,17 +45,19 @@ struct placement_range_search {
     uint64_t node_id; /* that has a replica; 0: any */
     enum placement_range_order order;
     bool descending;
-    struct placement_page page; /* it ends early when its keys are long */
+    const struct access_lister *lister; /* the text is sought only in what it sees */
+    struct placement_page page;         /* it ends early when its keys are long */
 };
 
 /* These three walk all ranges, and sort them at worst. Only while placement_driver_is_current. */
 void placement_inspect_ranges(struct placement_driver *driver,
                               const struct placement_range_search *search, cJSON *object);
-/* Counts each range under its worst state only, and names the first few that serve nobody. */
+/* Counts each range under its worst state only, and names the first few that serve nobody, with
+ * their true bounds. */
 void placement_inspect_availability(struct placement_driver *driver, cJSON *object);
 /* The key space in at most `segments_max` runs of neighbouring ranges. */
-void placement_inspect_keyspace(struct placement_driver *driver, uint32_t segments_max,
-                                cJSON *object);
+void placement_inspect_keyspace(struct placement_driver *driver, const struct access_lister *lister,
+                                uint32_t segments_max, cJSON *object);
 
 /* Where some keys are. All is 0 while no range is known to hold them. */
 struct placement_whereabouts {

@@ -57,12 +57,17 @@ static void say_key(const struct buf *key, struct buf *text) {
     if (cut) buf_printf(text, "...");
 }
 
-static void say_range(const struct placement_descriptor *range, struct buf *text) {
-    buf_printf(text, "range %" PRIu64 " [\"", range->range_id);
+/* Notes in the event where the keys stand in `text`. */
+static void say_range(const struct placement_descriptor *range, struct placement_event *event,
+                      struct buf *text) {
+    buf_printf(text, "range %" PRIu64, range->range_id);
+    event->keys_at = text->len;
+    buf_printf(text, " [\"");
     say_key(&range->start, text);
     buf_printf(text, "\", \"");
     say_key(&range->end, text);
     buf_printf(text, "\")");
+    event->keys_len = text->len - event->keys_at;
 }
 
 static void say_node(const struct placement_driver *driver, uint64_t node_id, struct buf *text) {
@@ -118,7 +123,7 @@ static void describe_work(const struct placement_driver *driver,
         placement_view_range(&driver->view, operator_->range_id);
     const struct placement_descriptor *descriptor = descriptor_of(&driver->view, range);
     if (descriptor)
-        say_range(descriptor, &event->work);
+        say_range(descriptor, event, &event->work);
     else
         buf_printf(&event->work, "range %" PRIu64, operator_->range_id);
     uint64_t leader = range ? range->leader_node : 0;
@@ -163,13 +168,17 @@ void placement_event_operator(struct placement_driver *driver,
     if (begun) {
         event.from_node = begun->from_node;
         event.to_node = begun->to_node;
+        event.keys_at = begun->keys_at - begun->work_at;
+        event.keys_len = begun->keys_len;
         buf_assign(&event.work, slice_from_buf(&begun->work));
     } else {
         describe_work(driver, operator_, &event);
     }
-    buf_printf(&event.text, "operator %" PRIu64 " (%s) %s on %s", operator_->operator_id,
-               plan_scheduler_name(operator_->scheduler), ended ? "ended" : "began",
-               buf_text(&event.work));
+    buf_printf(&event.text, "operator %" PRIu64 " (%s) %s on ", operator_->operator_id,
+               plan_scheduler_name(operator_->scheduler), ended ? "ended" : "began");
+    event.work_at = event.text.len;
+    event.keys_at += event.work_at;
+    buf_append(&event.text, slice_from_buf(&event.work));
     if (ended)
         buf_printf(&event.text, "; %s%s%s", plan_end_name(ended->end), ended->why[0] ? ", " : "",
                    ended->why);
@@ -182,17 +191,21 @@ void placement_event_operator(struct placement_driver *driver,
 
 static void tell_split(struct placement_driver *driver, uint64_t range_id,
                        const struct placement_descriptor *right) {
-    struct buf *text = add(driver, (struct placement_event){.kind = "split", .range_id = range_id});
-    buf_printf(text, "range %" PRIu64 " was split off range %" PRIu64 " at ", right->range_id,
+    struct placement_event event = {.kind = "split", .range_id = range_id};
+    buf_printf(&event.text, "range %" PRIu64 " was split off range %" PRIu64, right->range_id,
                range_id);
-    say_key(&right->start, text);
+    event.keys_at = event.text.len;
+    buf_printf(&event.text, " at ");
+    say_key(&right->start, &event.text);
+    event.keys_len = event.text.len - event.keys_at;
+    (void)add(driver, event); /* its text is complete */
 }
 
 static void tell_merge(struct placement_driver *driver, const struct placement_descriptor *right,
                        uint64_t range_id) {
-    struct buf *text = add(driver, (struct placement_event){.kind = "merge", .range_id = range_id});
-    say_range(right, text);
-    buf_printf(text, " was merged into range %" PRIu64, range_id);
+    struct placement_event event = {.kind = "merge", .range_id = range_id};
+    say_range(right, &event, &event.text);
+    buf_printf(add(driver, event), " was merged into range %" PRIu64, range_id);
 }
 
 static bool ends_later(const struct buf *end, const struct buf *other) {

@@ -15,11 +15,13 @@ struct placement_event {
     bool warning;
     uint64_t node_id, range_id; /* 0: of none in particular */
     struct buf text;            /* a sentence */
+    size_t keys_at, keys_len;   /* the part of it that names keys, which not every viewer may see */
     /* Of an operator. Its end repeats what its beginning said, since the range has changed by then.
      */
     uint64_t operator_id;
     uint64_t from_node, to_node; /* of its first step; 0: none, or not known */
     struct buf work;             /* a part of the text: the range, its keys, and the steps */
+    size_t work_at;              /* where it stands in the text */
 };
 
 struct placement_events {

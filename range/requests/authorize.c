@@ -11,6 +11,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "base/access/access_bounds.h"
 #include "base/assert.h"
 #include "base/mutex.h"
 #include "range/audit_rules.h"
@@ -85,8 +86,10 @@ static bool permits_write(struct range_permission_check *check, struct slice enc
 static bool permits_range_admin(struct range_permission_check *check,
                                 const struct range_replica *replica) {
     if (!replica) return true; /* it is refused, or checked by the worker that has the range */
+    /* The second check gives a denial that names no bounds. */
     return range_permits_span(check, ACCESS_ADMIN, slice_from_buf(&replica->descriptor.start),
-                              slice_from_buf(&replica->descriptor.end));
+                              slice_from_buf(&replica->descriptor.end)) ||
+           permits_everywhere(check, ACCESS_ADMIN);
 }
 
 static bool exports(const struct range_request *request) {
@@ -326,6 +329,38 @@ bool range_may_see_locks(struct range_worker *worker, const struct range_client 
     bool may = permits_everywhere(&check, ACCESS_ADMIN);
     access_policy_unref(policy);
     return may;
+}
+
+static const struct range_descriptor *show_descriptor(const struct access_lister *lister,
+                                                      const struct range_descriptor *descriptor,
+                                                      struct arena *arena) {
+    struct access_bounds bounds = {slice_from_buf(&descriptor->start),
+                                   slice_from_buf(&descriptor->end)};
+    bounds = access_bounds_show(lister, descriptor->range_id, bounds, arena);
+    const struct slice start = arena_copy(arena, bounds.start);
+    const struct slice end = arena_copy(arena, bounds.end);
+    struct range_descriptor *shown = arena_alloc(arena, sizeof(*shown));
+    *shown = *descriptor;
+    shown->start = (struct buf){.data = (uint8_t *)start.data, .len = start.len};
+    shown->end = (struct buf){.data = (uint8_t *)end.data, .len = end.len};
+    return shown;
+}
+
+const struct range_reply *range_hide_bounds(struct range_worker *worker,
+                                            const struct range_client *client,
+                                            const struct range_reply *reply, struct arena *arena) {
+    if (!reply->descriptor || client->session->user.len == 0) return reply;
+    struct access_policy *policy = ref_policy(worker->store->authorizer);
+    const struct access_lister lister = {policy, client->session->user};
+    const bool has_sibling = reply->code == RANGE_REPLY_OK ? reply->kind == RANGE_SPLIT
+                                                           : reply->code == RANGE_REPLY_STALE_EPOCH;
+    struct range_reply *shown = arena_alloc(arena, sizeof(*shown));
+    *shown = *reply;
+    shown->descriptor = show_descriptor(&lister, reply->descriptor, arena);
+    if (has_sibling && reply->sibling)
+        shown->sibling = show_descriptor(&lister, reply->sibling, arena);
+    access_policy_unref(policy);
+    return shown;
 }
 
 bool range_authorize(struct range_worker *worker, struct range_client *client,

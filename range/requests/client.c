@@ -78,7 +78,9 @@ static void encode_with_short_keys(struct buf *frame, struct range_reply reply) 
 void range_client_reply(struct range_worker *worker, struct range_client *client,
                         const struct range_reply *reply) {
     struct range_released_reply rewritten;
+    struct arena arena = {0};
     reply = range_released_show(client->session, reply, &rewritten);
+    reply = range_hide_bounds(worker, client, reply, &arena);
     if (client->frame.len == 0) range_frame_begin(&client->frame);
     size_t before = client->frame.len;
     if (reply->kind == RANGE_SCAN) reserve_page(&client->frame, reply);
@@ -92,6 +94,7 @@ void range_client_reply(struct range_worker *worker, struct range_client *client
         range_reply_encode(&client->frame, &(struct range_reply){.call_id = reply->call_id,
                                                                  .code = RANGE_REPLY_BUSY});
     }
+    arena_done(&arena);
     mark_dirty(worker, client);
     if (client->frame.len >= RANGE_FRAME_FLUSH_BYTES) send_frame(client);
 }

@@ -50,6 +50,11 @@ struct range_authorizer {
     _Atomic uint64_t audited[RANGE_AUDITED_MAX];
 };
 
+/* The reply with the bounds that the session's user may see: `reply` itself, or one in `arena`. */
+const struct range_reply *range_hide_bounds(struct range_worker *worker,
+                                            const struct range_client *client,
+                                            const struct range_reply *reply, struct arena *arena);
+
 /* ---- pipeline.c ---- */
 
 struct range_distance {

@@ -71,6 +71,7 @@ void router_on_node_down(struct router *router, uint64_t node_id);
 void router_on_node_up(struct router *router, uint64_t node_id);
 void router_on_ranges(struct router *router, const struct router_range *ranges, size_t count);
 void router_on_no_range(struct router *router, uint64_t range_id);
+void router_on_denied_key(struct router *router, struct slice key, struct slice text);
 struct router_node *router_node(struct router *router, uint64_t node_id); /* made on first use */
 void router_node_send(struct router *router, struct router_node *node);
 /* Congestion signals travel with requests. This sends those that are due without any. */

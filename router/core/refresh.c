@@ -18,12 +18,7 @@ static struct router_lack next_suspect(struct router *router) {
     return (struct router_lack){.kind = ROUTER_LACKS_CHANGES};
 }
 
-/* Each that waits is asked for in turn: one of them may stay without an answer. */
-static struct router_lack next_lack(struct router *router) {
-    struct list_node *first = list_pop_front(&router->unrouted);
-    if (!first) return next_suspect(router);
-    list_push_back(&router->unrouted, first);
-    const struct router_part *part = CONTAINER_OF(first, const struct router_part, link);
+static struct router_lack lack_of(const struct router_part *part) {
     const struct router_call *call = part->call;
     if (router_call_by_range(call))
         return (struct router_lack){.kind = ROUTER_LACKS_RANGE, .range_id = call->range_id};
@@ -32,6 +27,23 @@ static struct router_lack next_lack(struct router *router) {
     if (call->op == ROUTER_MERGE)
         return (struct router_lack){.kind = ROUTER_LACKS_BEFORE, .key = call->anchor};
     return (struct router_lack){.kind = ROUTER_LACKS_KEY, .key = router_part_key(part)};
+}
+
+/* Each that waits is asked for in turn: one of them may stay without an answer. */
+static struct router_lack next_lack(struct router *router) {
+    struct list_node *first = list_pop_front(&router->unrouted);
+    if (!first) return next_suspect(router);
+    list_push_back(&router->unrouted, first);
+    return lack_of(CONTAINER_OF(first, const struct router_part, link));
+}
+
+void router_on_denied_key(struct router *router, struct slice key, struct slice text) {
+    LIST_FOR_EACH_SAFE (link, &router->unrouted) {
+        struct router_part *part = CONTAINER_OF(link, struct router_part, link);
+        const struct router_lack lack = lack_of(part);
+        if (lack.kind != ROUTER_LACKS_RANGE && slice_equal(lack.key, key))
+            router_part_refuse(part, ROUTER_DENIED, text);
+    }
 }
 
 static void ask(struct router *router) {

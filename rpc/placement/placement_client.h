@@ -148,8 +148,8 @@ void placement_client_leave(struct placement_client *client, uint32_t timeout_ms
 struct range_oracle placement_client_oracle(struct placement_client *client);
 
 /* ---- range map (routers) and status ---- */
-/* Borrowed during the callback. status other than OK: `text` says why, nothing else is set. A part
- * of the map with the addresses of all nodes. */
+/* Borrowed during the callback. status other than OK: `text` says why, and only `asked_key`
+ * is set. A part of the map with the addresses of all nodes. */
 struct placement_client_map {
     uint64_t cluster_id, version;
     uint32_t cluster_version; /* 0: placement does not say */
@@ -157,6 +157,7 @@ struct placement_client_map {
     bool more;                /* another page follows */
     struct slice next;        /* from this key on */
     uint64_t asked_range;     /* as in the query */
+    struct slice asked_key;   /* likewise. With INVALID, the user may not ask by it */
     uint64_t asked_us;        /* on the loop's clock */
     uint32_t tls_only_ms;     /* from then on, as in placement_range_map */
     size_t range_count;

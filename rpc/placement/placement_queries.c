@@ -8,6 +8,7 @@ struct query {
     struct placement_client *client;
     struct arena arena;
     uint64_t range_id; /* asked for */
+    struct buf key;    /* likewise */
     uint64_t asked_us;
     /* ---- of a query for all pages: those that came ---- */
     bool all;
@@ -21,6 +22,7 @@ struct query {
 static void query_free(void *ctx) {
     struct query *query = ctx;
     arena_done(&query->arena);
+    buf_done(&query->key);
     memory_free(query);
 }
 
@@ -130,6 +132,7 @@ static enum placement_verdict on_ranges(void *ctx, enum status status, struct sl
             return PLACEMENT_DONE;
         }
     }
+    map.asked_key = slice_from_buf(&query->key);
     query->map_done(query->ctx, status, text, &map);
     query_free(query);
     return verdict;
@@ -154,6 +157,7 @@ void placement_client_ranges(struct placement_client *client,
     struct query *query = query_new(client, ctx);
     query->map_done = done;
     query->range_id = page->range_id;
+    buf_assign(&query->key, page->start);
     ask_page(query, page);
 }
 

@@ -4,6 +4,7 @@
 #include "base/containers/list.h"
 #include "base/memory.h"
 #include "placement/admin.h"
+#include "placement/report/bounds.h"
 #include "placement/report/outlook.h"
 #include "placement/report/status_print.h"
 #include "placement/router_poll.h"
@@ -327,6 +328,41 @@ static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes
 
 /* ---- range map and status ---- */
 
+#define HIDDEN_KEY                                                                        \
+    "finding the range of this key needs the permission read, backup or admin on it; an " \
+    "administrator can grant it with `flotilla admin role`"
+
+/* Servers and plaintext callers see all bounds, as root does. */
+static struct access_lister lister_of(const struct placement_service *service,
+                                      const struct rpc_call *call) {
+    const struct principal *caller = rpc_call_principal(call);
+    return (struct access_lister){
+        rpc_server_policy(service->server),
+        slice_from_text(caller->kind == PRINCIPAL_USER ? caller->name : ACCESS_ROOT)};
+}
+
+static bool admit_key(const struct placement_service *service, const struct rpc_call *call,
+                      struct slice *key) {
+    const struct access_lister lister = lister_of(service, call);
+    if (placement_bounds_admit(service->driver, &lister, key)) return true;
+    rpc_call_audit(
+        call, &(struct audit_event){.kind = AUDIT_REFUSAL, .action = "range lookup", .key = *key});
+    return false;
+}
+
+/* A key that is refused is INVALID, so that a router can tell it from a refusal of its user. */
+static enum status find_ranges(struct placement_service *service, const struct rpc_call *call,
+                               struct placement_ranges_query query,
+                               struct placement_range_map *ret_map) {
+    const struct access_lister lister = lister_of(service, call);
+    if (query.range_id == 0 && !admit_key(service, call, &query.start)) return STATUS_INVALID;
+    const enum status status =
+        placement_driver_ranges(service->driver, now_us(service), &query, ret_map);
+    if (status == STATUS_OK)
+        placement_bounds_hide(service->driver, &lister, &service->arena, ret_map);
+    return status;
+}
+
 static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
     const Flotilla__V1__GetRangesRequest *message = rpc_call_unpack(
@@ -345,12 +381,13 @@ static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct arena *arena = &service->arena;
     struct placement_range_map map = {0};
     Flotilla__V1__GetRangesResponse response = FLOTILLA__V1__GET_RANGES_RESPONSE__INIT;
-    enum status status = placement_driver_ranges(service->driver, now_us(service), &query, &map);
+    enum status status = find_ranges(service, call, query, &map);
     struct slice text = status ? placement_driver_not_leader_text(service->driver) : SLICE_EMPTY;
     if (status == STATUS_OK && query.range_id == PLACEMENT_POLL_RANGE_ID)
         placement_driver_hear_poll(service->driver, placement_caller_of(call, arena), &query);
     if (status == STATUS_BUSY) text = SLICE_LITERAL(PLACEMENT_PLAINTEXT_WAIT);
-    if (status == STATUS_INVALID)
+    if (status == STATUS_INVALID && query.range_id == 0) text = SLICE_LITERAL(HIDDEN_KEY);
+    if (status == STATUS_INVALID && query.range_id != 0)
         text = SLICE_LITERAL("that range has only rows of leases and holds, which release 0.2.0 "
                              "cannot reach; upgrade this program");
     response.outcome = placement_outcome_of(arena, service->driver, status, text, 0);
@@ -501,6 +538,12 @@ static void serve_admin(void *ctx, struct rpc_call *call, struct slice bytes) {
         };
     struct admin_record record;
     if (!admin_guard_admit(rpc_server_policy(service->server), call, &request, &record)) return;
+    if (request.what == PLACEMENT_ADMIN_RANGES && !admit_key(service, call, &request.start)) {
+        rpc_call_fail(call, RPC_PERMISSION_DENIED, HIDDEN_KEY);
+        return;
+    }
+    const struct access_lister lister = lister_of(service, call);
+    request.lister = &lister;
     struct admin_call *late = MEMORY_NEW(struct admin_call);
     *late = (struct admin_call){.driver = service->driver, .call = call, .record = record};
     const struct placement_request_id id = placement_request_id_from_proto(message->id);

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "placement/router_poll.h"
+#include "router/denied_key.h"
 #include "router/metrics.h"
 #include "router/once/once.h"
 #include "router/record_gc.h"
@@ -105,7 +106,11 @@ static bool take_page(struct router_runtime *runtime, enum status status, struct
 
 static void page_came(void *ctx, enum status status, struct slice text,
                       const struct placement_client_map *map) {
-    (void)take_page(ctx, status, text, map); /* who still lacks something asks again */
+    struct router_runtime *runtime = ctx;
+    if (status == STATUS_INVALID && map->asked_key.len > 0)
+        router_deny_key(runtime->router, map->asked_key, text, rpc_loop_now_us(runtime->loop));
+    else
+        (void)take_page(runtime, status, text, map); /* who still lacks something asks again */
 }
 
 static void range_came(void *ctx, enum status status, struct slice text,

@@ -1,5 +1,6 @@
 test_sources = files(
   'access.c',
+  'access_bounds.c',
   'address.c', 'arena.c', 'codec.c', 'config.c', 'containers.c', 'json.c', 'log_and_metrics.c', 'log_capture.c', 'mailbox.c', 'pace.c', 'padded.c',
   'slice.c', 'status.c', 'time_and_chance.c')
 test_sources += files('telemetry/key_counts.c', 'resources.c', 'tree.c', 'account.c', 'caller.c', 'tenants.c')

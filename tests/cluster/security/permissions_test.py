@@ -324,6 +324,38 @@ class Programs(unittest.TestCase):
         wait_audited("node", kind="refusal", principal="user:ops", action="range split")
         self.assertEqual(failure(lambda: get(store, b"o/5"))[0], DENIED)
 
+    def test_the_bounds_of_ranges_are_shown_only_to_those_who_may_list_them(self):
+        def told(user, *words, code=0):
+            result, out, err = cluster.run([*words, "--placement", c.placement_address,
+                                            "--certs-dir", c.certs(user)])
+            self.assertEqual(result, code, err)
+            self.assertNotIn("secret", out + err)
+            return out + err
+        store = add_user("tia", "t/")
+        c.admin("user", "grant", "tia", "monitor")
+        c.admin("role", "grant", "tia", "admin,backup", "t/")
+        c.issue("monitor", "user:monitor")
+        hidden, *_ = (c.admin("range", "split", "--key", key)["range"]
+                      for key in ("s/secret1", "s/secret2", "t/5", "u/secret"))
+        wait_until("placement knows", lambda: "u/secret" in str(c.admin("ranges")))
+        for user in "monitor", "tia":
+            for words in ["ranges"], ["status", "--json"], ["range", "show", "--range", hidden]:
+                self.assertIn(f"redacted/{hidden}", told(user, "admin", *words))
+            for words in (["show", "--key", "s/1"], ["split", "--key", "s/1"],
+                          ["transfer-leader", "--range", hidden, "--to-node", 1]):
+                told(user, "admin", "range", *words, code=int(words[0] != "transfer-leader"))
+        self.assertIn("t/5", told("tia", "admin", "ranges"))
+        self.assertNotIn("t/5", told("monitor", "admin", "ranges"))
+
+        for key in b"t/1", b"t/9":
+            put(store, key)
+        self.assertRegex(told("tia", "feed", "run", "tia", "--prefix", "t/", "--scan", "--once",
+                              "--to", "-"), "(?s)(?=.*t/1)(?=.*t/9)")
+        for verb, is_bound in ("split", True), ("merge", False):
+            told("tia", "admin", "range", verb, "--key", "t/")
+            wait_until(f"the {verb} is made", lambda wanted=is_bound: wanted == any(
+                each["start"] == "t/" for each in c.admin("ranges")["ranges"]))
+
 
 def main():
     global c, kv, services, example, root, ada, bob

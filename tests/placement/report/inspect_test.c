@@ -34,9 +34,12 @@ static void expect_listed(cJSON *object, const char *list, const char *field, co
     cJSON_Delete(object);
 }
 
+static const struct access_lister *lister;
+static const struct access_lister nobody;
+
 static void expect_newest_events(uint64_t count, const char *field, const char *wanted) {
     cJSON *object = json_object();
-    placement_inspect_events(driver, 0, (struct placement_page){.limit = count}, 0, object);
+    placement_inspect_events(driver, lister, 0, (struct placement_page){.limit = count}, 0, object);
     expect_listed(object, "events", field, wanted);
 }
 
@@ -56,6 +59,9 @@ Test(placement_inspect, splits_and_merges_are_told_once_and_not_while_the_map_is
     expect_newest_events(2, "text",
                          "range 8 [\"f\", \"m\") was merged into range 1;"
                          "range 8 was split off range 1 at f;");
+    lister = &nobody;
+    expect_newest_events(2, "text",
+                         "range 8 was merged into range 1;range 8 was split off range 1;");
 }
 
 Test(placement_inspect, the_key_of_a_split_is_escaped) {
@@ -93,6 +99,10 @@ Test(placement_inspect, both_events_of_an_operator_say_what_moved_where) {
     buf_printf(&wanted, "operator 5 (%s) began on %s; why;", by, work);
     expect_newest_events(2, "text", buf_text(&wanted));
     expect_newest_events(2, "from_node", "3;3;");
+    lister = &nobody;
+    buf_clear(&wanted);
+    buf_printf(&wanted, "operator 5 (%s) ended on range 1%s; finished;", by, strchr(work, ':'));
+    expect_newest_events(1, "text", buf_text(&wanted));
     buf_done(&wanted);
 }
 
@@ -121,8 +131,8 @@ Test(placement_inspect, the_ring_keeps_the_newest_events) {
     for (uint64_t i = 1; i <= 3 * PLACEMENT_EVENTS_MAX; i++)
         placement_event_leader(driver, i);
     cJSON *object = json_object();
-    placement_inspect_events(driver, 0, (struct placement_page){PLACEMENT_EVENTS_MAX - 1, 5}, 0,
-                             object);
+    placement_inspect_events(driver, lister, 0,
+                             (struct placement_page){PLACEMENT_EVENTS_MAX - 1, 5}, 0, object);
     expect_listed(object, "events", "text", "member 2049 leads placement;");
 }
 
@@ -146,7 +156,7 @@ Test(placement_inspect, ranges_are_searched_sorted_and_paged) {
                                                  .page = {1, 2}},
                  "5;2;");
     cJSON *object = json_object();
-    placement_inspect_keyspace(driver, 3, object);
+    placement_inspect_keyspace(driver, lister, 3, object);
     expect_listed(object, "segments", "end", "m;;");
 }
 

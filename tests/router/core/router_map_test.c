@@ -1,4 +1,5 @@
 /* What the router believes about ranges, whom it asks, and what operators do to them. */
+#include "router/denied_key.h"
 #include "tests/range/harness/router_wire.h"
 
 TestSuite(router_map, .init = wire_start, .fini = wire_done);
@@ -226,6 +227,15 @@ Test(router_map, an_unknown_range_ends_only_the_calls_that_name_it) {
     router_no_range(wire.router, 0, wire.now_us);
     ENDED(result, INVALID, "does not exist");
     cr_assert_eq(wire.unanswered, 2);
+}
+
+Test(router_map, a_denied_key_ends_only_the_calls_that_wait_for_it) {
+    wire_forget(1);
+    wire_get("a");
+    struct result *result = GET("b", .per_range = false);
+    router_deny_key(wire.router, SLICE_LITERAL("b"), SLICE_LITERAL("not yours"), wire.now_us);
+    ENDED(result, DENIED, "not yours");
+    cr_assert_eq(wire.unanswered, 1);
 }
 
 Test(router_map, a_missing_placement_is_told_from_an_incomplete_map) {
