@@ -23,9 +23,11 @@ VARYING = re.compile(r"\b[0-9a-f]{16}\b|-?\d{10,}")  # versions, ids, and names 
 # Calls that could give a wrong result and are now refused, each with the changelog's upgrade step.
 # The program must then print what it did before.
 UPGRADE_STEPS = {
-    # A bare anchor never says "not committed".
-    "3931f12e/programs/results.py": ('"py-never", "n"', '"py-never", steps=[add("n", 1)]'),
-    "3931f12e/programs/results.mjs": ('{ key: "n" }', '{ steps: [add("n", 1)] }'),
+    # A bare anchor never says "not committed", and a repeat that differs needs a fingerprint.
+    "3931f12e/programs/results.py": {'"py-never", "n"': '"py-never", steps=[add("n", 1)]',
+                                     '"py-write"': '"py-write", fingerprint="n"'},
+    "3931f12e/programs/results.mjs": {'{ key: "n" }': '{ steps: [add("n", 1)] }',
+                                      '"js-write"': '"js-write", fingerprint: "n"'},
 }
 
 
@@ -41,8 +43,9 @@ def record_of(program):
 def upgraded(program, home):
     """A copy of it there."""
     copy, text = home / program.name, program.read_text()
-    step = UPGRADE_STEPS.get("/".join(program.parts[-3:]))
-    copy.write_text(text.replace(*step) if step else text)
+    for old, new in UPGRADE_STEPS.get("/".join(program.parts[-3:]), {}).items():
+        text = text.replace(old, new)
+    copy.write_text(text)
     return copy
 
 

@@ -213,9 +213,10 @@ class AsyncClient:
         """Checks all guards and applies all operations in order, atomically and once.
 
         Give an `idempotency_key`, such as an order number, if you may repeat the call yourself. A
-        repeat then gets the first outcome and `result`. Give a `fingerprint` of what was asked for
-        too, or ask for the `same_steps`, so that another request under that key is refused as a
-        "mismatch". A `request_id` is cheaper, but covers only a repeat of the same steps.
+        repeat then gets the first outcome and `result`. One with other operations is refused as a
+        "mismatch". A `fingerprint` of what was asked for is compared in their place, and
+        `same_steps` compares the guards too. A `request_id` is cheaper, but covers only a repeat of
+        the same steps.
 
         Give the key of one of the operations as its `scope`, such as the payer's account. The
         outcome is then kept there, which is faster. Under another scope, or none, the idempotency
