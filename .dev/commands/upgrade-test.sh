@@ -27,6 +27,9 @@ continued
          stop at a backup that the promotion of a standby has closed.
 pair     From ${releases[0]}: a primary finalizes before its standby only by force. The follower then
          waits, and goes on once the standby is finalized.
+safeguards
+         From 48799125, which has them turned off: raw changes of ledgers are refused before and
+         after finalizing, and a rollback obeys the stored setting.
 own-tests
          From ${releases[0]}: its own tests of clients and commands run, unchanged, against this
          tree. tests/upgrade/own_tests.py lists the cases that must fail, with their reasons.

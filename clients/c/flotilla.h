@@ -293,8 +293,8 @@ struct flotilla_write_options {
      * kept there, which is faster. Under another scope, or none, the idempotency key is new. Not
      * with a result or a hold. It needs cluster version 8. */
     struct flotilla_bytes scope;
-    /* If true, it may change a ledger's rows despite the cluster's setting `safeguards`. That does
-     * not cover the steps of a hold. */
+    /* If true, it may change a ledger's rows despite the cluster's safeguards. That does not cover
+     * the steps of a hold. */
     uint64_t may_damage_ledgers;
 };
 

@@ -134,6 +134,8 @@ class Observer:
         """A release that lacks the command prints nothing, and so nothing is noted."""
         words = [self.words.get(word, word.replace("_", " ")) for word in line.split()]
         where = address_for(self.servers, words)
+        if "@ledger:" in line and cards.exist():  # raw damage; older releases lack the flag
+            words.append("--may-damage-ledgers")
         code, out, _ = cluster.run([*words, *options, *where], 120)
         if code == 2 and words[0] == "admin":  # its work is needed, even without JSON
             cluster.run([*words, *where], 120)

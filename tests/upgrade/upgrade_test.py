@@ -26,6 +26,7 @@ from engines import engines
 from metrics import metric
 from pair_order import pair
 from own_tests import RELEASE as LAST_RELEASE, own_tests
+from safeguards import safeguards
 from spread import spread
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -570,7 +571,8 @@ SCENARIOS = {"rolling": lambda options: Rolling(options).run(),
              "contended": lambda options: Contended(options).run(),
              "continued": lambda options: Continued(options).run(),
              "bounds": lambda options: Bounds(options).run(), "own-tests": own_tests,
-             "engines": engines, "spread": spread, "backups": backups, "cold": cold, "pair": pair}
+             "engines": engines, "spread": spread, "backups": backups, "cold": cold, "pair": pair,
+             "safeguards": safeguards}
 
 
 def trials(arguments):
@@ -585,6 +587,8 @@ def trials(arguments):
             yield "spread", commit, options
         if options.version == 7:  # it has journals, and looks beyond a bound in their heads
             yield "bounds", commit, options
+        if options.version == 10:  # the last whose safeguards could be off
+            yield "safeguards", commit, options
         if commit == LAST_RELEASE:
             yield "pair", commit, options
             yield "own-tests", commit, options

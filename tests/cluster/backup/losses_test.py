@@ -27,10 +27,6 @@ class Losses(unittest.TestCase):
     def setUp(self) -> None:
         self.target = pathlib.Path(self.c.path(self.id().rpartition(".")[2]))
         self.backup = Backup(str(self.target))
-        self.set_safeguards("on")
-
-    def set_safeguards(self, value: str) -> None:
-        self.c.admin("settings", "set", "safeguards", value)
 
     def client(self, *words: object) -> str:
         code, out, err = cluster.run([*words, "--router", self.c.router_address])
@@ -80,9 +76,6 @@ class Losses(unittest.TestCase):
         shutil.rmtree(self.target)
         self.back_up("--accept-loss")
         self.back_up()
-        shutil.rmtree(self.target)
-        self.set_safeguards("off")
-        self.assertIn("not mounted", self.back_up())
 
     def test_a_moved_backup_goes_on_and_frees_its_old_place(self) -> None:
         self.back_up()
@@ -108,9 +101,6 @@ class Losses(unittest.TestCase):
         self.assertIn("--files-only", self.verify_with(lost, "--timeout-ms", "200", code=3))
         self.verify_with(lost, "--files-only")
         self.job(*restore, "--at", self.backup.newest())
-        self.set_safeguards("off")
-        self.assertIn("lacks its newest files", self.job(*restore))
-        self.set_safeguards("on")
         self.back_up("--accept-loss")
         self.job("backup", "verify")
         self.c.admin("holds", "drop", self.backup.command("backup", "list")["hold"], "--yes")
@@ -127,9 +117,6 @@ class Losses(unittest.TestCase):
         self.assertIn("--take-over", self.back_up("--full", code=1))
         self.back_up("--full", "--take-over")
         self.assertEqual(agent.wait(PATIENCE_S), 1)
-        self.set_safeguards("off")
-        self.continuous()
-        self.assertIn("start it again", self.back_up("--full"))
 
     def test_a_backup_and_its_standby_outlive_a_damaged_manifest(self) -> None:
         agent = self.continuous()

@@ -8,8 +8,9 @@ import cluster
 
 def ask_for_lock(router_address, key):
     """The transaction ends with its input."""
+    consent = ["--may-damage-ledgers"] if key.startswith("@ledger:") else []
     process = subprocess.Popen(
-        [cluster.BIN, "txn", "--router", router_address, "--timeout-ms", "60000"],
+        [cluster.BIN, "txn", "--router", router_address, "--timeout-ms", "60000", *consent],
         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
         encoding="utf-8", env=cluster.environment())
     print("lock", key, file=process.stdin, flush=True)
