@@ -107,6 +107,13 @@ BENCHES = """
     put --count 50 --keys 50; get --count 50 --keys 50"""
 VIEWS = ("overview", "nodes", "ranges", "keyspace", "load", "heat-map", "operators", "slow-writes",
          "events", "contention", "leases", "routers")
+# A line is the name of its record, so the options that it has come to need stand here.
+UPGRADE_STEPS = {
+    "write --put once_1 --idempotency-key i --result r": "--fingerprint once",
+    "write --put once_2 --idempotency-key i": "--fingerprint once",
+    "delete-span --prefix @ledger:shop/a:ada/pending/": "--may-damage-ledgers",
+    "put @ledger:cards/a:ada/available 1": "--may-damage-ledgers",
+}
 # Numbers of release d9f6cc8c that are strings, because JSON's readers would round them.
 STRINGS = ("json `admin status` .timestamp_next", "json `admin status` .timestamp_bound")
 # Whether these lists have members depends on the speed of the machine. names.py has their fields.
@@ -133,6 +140,7 @@ class Observer:
     def command(self, line, *options):
         """A release that lacks the command prints nothing, and so nothing is noted."""
         words = [self.words.get(word, word.replace("_", " ")) for word in line.split()]
+        words += UPGRADE_STEPS.get(line, "").split()
         where = address_for(self.servers, words)
         if "@ledger:" in line and cards.exist():  # raw damage; older releases lack the flag
             words.append("--may-damage-ledgers")

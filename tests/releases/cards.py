@@ -82,8 +82,8 @@ def stop_a_drop(servers: Servers) -> None:
     fund(servers, "half-dropped")
     call(servers, "pause half-dropped")
     whole = json.loads(must(servers, "get", HALF_DROPPED, "--json"))["version"]
-    must(servers, "put", HALF_DROPPED, f"drop {0:016x} {int(whole):016x}")
-    must(servers, "delete-span", "--prefix", f"{HALF_DROPPED}t:")
+    must(servers, "put", HALF_DROPPED, f"drop {0:016x} {int(whole):016x}", "--may-damage-ledgers")
+    must(servers, "delete-span", "--prefix", f"{HALF_DROPPED}t:", "--may-damage-ledgers")
 
 
 def expect_open(servers: Servers, opened: Line) -> None:

@@ -25,7 +25,7 @@ def _stop_an_import(servers: Servers) -> None:
     ledgers.call(servers, "authorize visitor open ada=-1.00 bank=1.00")
     must(servers, "put", "A", "last")
     must(servers, "export", VISITOR, "B", "--to", servers.path(EXPORT))
-    must(servers, "delete-span", VISITOR, "B")
+    must(servers, "delete-span", VISITOR, "B", "--may-damage-ledgers")
     as_ada = ["--router", servers.router_address, "--certs-dir", servers.certs("ada")]
     cluster.wait_until("the router knows the permission",
                        lambda: cluster.run(["get", VISITOR, *as_ada])[0] == 1)
@@ -41,8 +41,8 @@ def _restore(servers: Servers, *options: Any) -> None:
 def _stop_a_restore(servers: Servers) -> None:
     """Nothing stops a restore at a chosen row, so this undoes its last writes."""
     _restore(servers)
-    must(servers, "put", RESTORED, "restore")
-    must(servers, "delete-span", "--prefix", f"{RESTORED}t:")
+    must(servers, "put", RESTORED, "restore", "--may-damage-ledgers")
+    must(servers, "delete-span", "--prefix", f"{RESTORED}t:", "--may-damage-ledgers")
 
 
 def _expect_closed(servers: Servers, ledger: str) -> None:
