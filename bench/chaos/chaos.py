@@ -33,6 +33,7 @@ import audit  # noqa: E402
 import commands  # noqa: E402
 import demos  # noqa: E402
 import habits  # noqa: E402
+import risks  # noqa: E402
 from rules import Broken, Rule  # noqa: E402
 from world import ACTS, World  # noqa: E402
 
@@ -74,6 +75,8 @@ def play(world: World, seed: int, names: list[str]) -> dict[str, int]:
         left_out = ACTS[name].commands - world.operator.has_run
         Rule.EFFORT.require(not left_out, f"{name} has not run {left_out}")
         audit.after_act(world)
+        if habits.TAKES_RISKS in world.operator.habits.names:
+            risks.take_some(world)
     done = sum(outcome.result == "done" for _, outcome in world.crowd.told[first_orders:])
     figures = {"acts": len(names), "orders_done": done, "repeats": world.crowd.repeats}
     world.say("the last audit")

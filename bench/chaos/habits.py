@@ -9,8 +9,8 @@ import commands
 from backups import COUNTER_BITS
 from messages import Message, Words
 
-ANY_MOMENT, SAME_DIRECTORY, FEW_FLAGS, WALKS_AWAY = ALL = (
-    "any_moment", "same_directory", "few_flags", "walks_away")
+ANY_MOMENT, SAME_DIRECTORY, FEW_FLAGS, WALKS_AWAY, TAKES_RISKS = ALL = (
+    "any_moment", "same_directory", "few_flags", "walks_away", "takes_risks")
 HABIT_SHARE, SLIP_SHARE = 0.65, 0.6  # of the operators; of the commands that offer a chance
 RECENT_MOMENTS = 6
 

@@ -9,7 +9,8 @@ from typing import Any
 
 Words = tuple[str, ...]
 CONSENTS = {"--force", "--may-damage-ledgers", "--accept-damage", "--leave-out", "drop",
-            "--accept-loss", "--take-over", "--ignore-holds", "--replace-primary", "discard"}
+            "--accept-loss", "--take-over", "--ignore-holds", "--replace-primary", "discard",
+            "--yes", "--to-last-key"}
 AGAIN = re.compile(r"(?i)\b(?:run (?:it|the \w+|the same command|this command)|try|erase) again"
                    r"|\brun the same command")
 MORE_FLAGS = re.compile(r" with((?: --[a-z-]+(?: [0-9a-f]*\d[0-9a-f]*\b)?)+)")

@@ -12,6 +12,7 @@ class Rule(enum.Enum):
     ADVICE = "rule 2: after exit code 0 the books are sound; after another, the advice leads there"
     ONE_PRIMARY = "rule 3: exactly one cluster serves, or the last message says how to open one"
     TRUTH = 'rule 4: "healthy", "sound", "gone" and "changed nothing" are true'
+    CONSENT = "rule 5: a command that would do harm is refused, and names the flag that consents"
     EFFORT = "a run that has tried next to nothing is no pass"
 
     def require(self, condition: object, otherwise: str) -> None:

@@ -48,7 +48,8 @@ class Advice(unittest.TestCase):
         for text, words in [("stopped; run it again", ("restore", "--at", "5")),
                             ("Run the command again with --missing-only --at 7 to go on",
                              ("restore", "--at", "7", "--missing-only")),
-                            ("run it again with --force", None), ("refused", None)]:
+                            ("run it again with --force", None), ("try again with --yes", None),
+                            ("refused", None)]:
             self.assertEqual(failure(text).rerun(), words, text)
 
 
