@@ -61,20 +61,21 @@ static uint32_t count_dependent(const struct plan_view *view, uint64_t node_id) 
     uint32_t count = 0;
     for (uint32_t i = 0; i < view->range_count; i++) {
         const struct plan_range *range = &view->ranges[i];
-        uint32_t voters = 0, live = 0;
+        uint32_t voters = 0, live = 0, leaving = 0;
         bool here = false;
         for (uint32_t j = 0; j < range->replica_count; j++) {
             uint32_t node = range->replicas[j].node;
             if (range->replicas[j].role == PLAN_LEARNER) continue;
             voters++;
             if (node == PLAN_NOWHERE || !view->nodes[node].alive) continue;
+            live++;
             if (view->nodes[node].node_id == node_id)
                 here = true;
-            else if (view->nodes[node].state != PLAN_NODE_UP)
-                continue;
-            live++;
+            else
+                leaving += view->nodes[node].state != PLAN_NODE_UP;
         }
-        count += here && live < voters && live <= voters / 2 + 1;
+        const uint32_t staying = live - leaving;
+        count += here && live > voters / 2 && staying < voters && staying <= voters / 2 + 1;
     }
     return count;
 }

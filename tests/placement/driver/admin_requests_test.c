@@ -280,7 +280,8 @@ Test(placement_admin_requests, followers_are_pinned_only_when_all_members_unders
 
 Test(placement_admin_requests, a_drained_node_counts_as_gone) {
     cr_assert_eq(SET_STATE("2", "draining", false), STATUS_OK);
-    report_all();
+    cr_assert_eq(SET_STATE("3", "draining", false), STATUS_UNAVAILABLE, "the map is incomplete");
+    group_run(&group, 300000);
     cr_assert_eq(SET_STATE("3", "draining", false), STATUS_INVALID);
     cr_assert(strstr(result.text, "2 ranges") && strstr(result.text, "undrain 2`"));
     cr_assert(!ASK(NODES, .node = TEXT("3")) && strstr(result.text, "\"shortage\""));
@@ -296,6 +297,7 @@ Test(placement_admin_requests, a_drained_node_counts_as_gone) {
 
 Test(placement_admin_requests, of_two_drains_at_once_only_one_is_proposed) {
     struct result first;
+    group_run(&group, 300000);
     call_admin((struct placement_admin_request){PLACEMENT_ADMIN_NODE_SET, TEXT("2"), TEXT("state"),
                                                 TEXT("draining")},
                &first);
