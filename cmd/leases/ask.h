@@ -42,6 +42,7 @@ int lease_ask(struct lease_asker *asker, struct lease_question question);
 int lease_demand(struct lease_asker *asker, const char *noun, struct lease_question question);
 /* Prints the answer to a write: JSON, or the id alone, or the version. */
 int lease_print_write(struct lease_asker *asker, bool id_alone);
+void lease_print_lost_hold(struct lease_asker *asker); /* as JSON, of a repeated reservation */
 /* Prints every page of the leases or the holds. */
 int lease_print_list(struct lease_asker *asker, struct lease_question question);
 /* Prints the answer about one hold: its state, and what is known of an open one. */

@@ -1,4 +1,6 @@
 /* `flotilla hold`: reservations that are given back unless they are confirmed in time. */
+#include <inttypes.h>
+
 #include "cmd/kv/consent.h"
 #include "cmd/kv/write_parts.h"
 #include "cmd/leases/subcommand.h"
@@ -116,17 +118,33 @@ static bool parse_flags(struct hold_flags *flags, const struct config_list *give
     return sound;
 }
 
-/* A repeated reservation is done, whatever has become of its hold since. */
-static void warn_of_end(const struct lease_asker *asker) {
-    enum lease_hold_state state = asker->answer->state;
-    if (state != LEASE_HOLD_OPEN && state != LEASE_HOLD_UNTOLD)
-        common_complain_text(asker->name, "an earlier attempt has made this hold, which %s",
-                             state == LEASE_HOLD_UNKNOWN ? "has ended" : kv_hold_absence(state));
+/* A repeated reservation is answered as done, whatever has become of its hold since. */
+static bool has_lost_hold(const struct kv_lease_answer *answer) {
+    return answer->state != LEASE_HOLD_UNTOLD && answer->state != LEASE_HOLD_OPEN &&
+           answer->state != LEASE_HOLD_CONFIRMED;
+}
+
+static int refuse_lost_hold(struct lease_asker *asker) {
+    const struct kv_lease_answer *answer = asker->answer;
+    struct router_once once;
+    if (kv_session_options(asker->session)->json) lease_print_lost_hold(asker);
+    common_complain_text(asker->name,
+                         "nothing is reserved: an earlier attempt has made the hold %016" PRIx64
+                         ", which %s. To reserve again, use a new %s",
+                         (uint64_t)answer->lease.id,
+                         answer->state == LEASE_HOLD_UNKNOWN
+                             ? "has ended, perhaps by its confirmation"
+                             : kv_hold_absence(answer->state),
+                         kv_once(asker->session, &once) ? "--idempotency-key" : "--request-id");
+    return CMD_FAILED;
 }
 
 /* Standard output has the id alone, for scripts. */
 static void tell_of_first_run(const struct lease_asker *asker) {
     const struct router_once_reply *first = &asker->answer->once;
+    if (asker->answer->state == LEASE_HOLD_CONFIRMED)
+        common_complain_text(asker->name, "an earlier attempt has made this hold, which %s",
+                             kv_hold_absence(LEASE_HOLD_CONFIRMED));
     if (first->steps_differed)
         common_complain_text(asker->name,
                              "an earlier attempt with other steps has made this hold; this one "
@@ -167,7 +185,8 @@ static int send_parts(struct lease_asker *asker, struct lease_question question,
     buf_done(&flags.error);
     arena_done(&flags.arena);
     if (exit_code != CMD_OK) return exit_code;
-    if (question.op == LEASE_HOLD_RESERVE) warn_of_end(asker);
+    if (question.op == LEASE_HOLD_RESERVE && has_lost_hold(asker->answer))
+        return refuse_lost_hold(asker);
     if (question.op == LEASE_HOLD_RESERVE && !options->kv.json) tell_of_first_run(asker);
     return lease_print_write(asker, question.id == 0);
 }
@@ -266,7 +285,9 @@ LEASE_SUBCOMMAND(
     .synopsis =
         "Applies a write and prints the id of its hold. Unless the hold is confirmed, each --add "
         "is undone after TTL; other operations stay. With give-back-if-exists, an add is not "
-        "undone if its key has been deleted. Exit codes are those of `flotilla write`.",
+        "undone if its key has been deleted. Exit codes are those of `flotilla write`; a repeat "
+        "whose "
+        "hold has lapsed or was released exits with 1.",
     .examples = "  flotilla hold reserve 10m --add 'seats -2 min 0'\n"
                 "  flotilla hold reserve 1h --add 'ada -100 min 0' --on-confirm 'add bob +100'\n",
     TABLE_OPTIONS(reserving), LEASE_OPERAND("TTL"));

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "cmd/leases/ask.h"
+#include "txn/refusal_name.h"
 
 static cJSON *object_with_id(int64_t id) {
     struct buf text = {0};
@@ -52,6 +53,15 @@ int lease_print_write(struct lease_asker *asker, bool id_alone) {
     common_complain_text(asker->name, "done for id %016" PRIx64 ", but that could not be printed",
                          (uint64_t)asker->answer->lease.id);
     return CMD_UNKNOWN; /* CMD_FAILED would say "refused" */
+}
+
+void lease_print_lost_hold(struct lease_asker *asker) {
+    cJSON *object = object_with_id(asker->answer->lease.id);
+    json_add_text(object, "outcome", "refused");
+    json_add_text(object, "refusal", txn_refusal_name(TXN_REFUSED_HOLD_ENDED));
+    json_add_bool(object, "replayed", true);
+    add_state(object, asker->answer);
+    kv_print_json_take(asker->session, object);
 }
 
 static cJSON *lease_json(struct lease_asker *asker, const struct kv_lease *lease) {

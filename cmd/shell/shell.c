@@ -127,7 +127,12 @@ static int run_words(struct shell *shell, const struct shell_words *words) {
         return CMD_USAGE;
     }
     if (words->count == 0) return CMD_OK;
-    shell->ended = is(words->words[0], "exit") || is(words->words[0], "quit");
+    const bool is_exit = is(words->words[0], "exit") || is(words->words[0], "quit");
+    if (is_exit && words->count > 1 && !is(words->words[1], "0")) {
+        buf_printf(&shell->error, "%s takes no exit code", words->words[0]);
+        return CMD_USAGE;
+    }
+    shell->ended = is_exit;
     if (shell->ended) return CMD_OK;
     size_t first = words->count > 1 && is(words->words[0], "flotilla") ? 1 : 0; /* as pasted */
     return run_command(shell, words->words + first, words->count - first);

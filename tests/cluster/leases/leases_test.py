@@ -88,6 +88,19 @@ class Leases(unittest.TestCase):
         self.shell("hold", "release", hold)
         self.assertEqual(self.shell("get", "debt"), "7")
 
+    def test_a_repeated_reservation_fails_once_its_amount_has_returned(self):
+        self.shell("put", "stalls", "10")
+        reserve = "hold", "reserve", "--add", "stalls -2 min 0", "--idempotency-key"
+        hold = self.shell(*reserve, "released", "10m")
+        self.assertEqual(self.shell(*reserve, "released", "10m"), hold)
+        self.shell("hold", "release", hold)
+        self.assertRegex(self.shell(*reserve, "released", "10m", code=1),
+                         f"nothing is reserved.*{hold}.*released.*new --idempotency-key")
+        self.shell(*reserve, "lapsed", "1s")
+        wait_until("the hold lapses", lambda: self.shell("get", "stalls") == "10")
+        code, out, _ = run([*reserve, "lapsed", "1s", "--json", *self.where()])
+        self.assertEqual((code, '"state":"lapsed"' in out), (1, True), out)
+
     def test_a_user_has_own_keys_holds_and_request_ids(self):
         wait_until("the grant holds", lambda: run(["put", "ada/n", 0, *self.where("ada")])[0] == 0)
         reserve = "hold", "reserve", "10m", "--request-id", "same", "--add"
