@@ -37,10 +37,14 @@ struct key_form {
  * empty key. It says what is wrong, and gives the hint. */
 bool key_form_read(struct key_form form, const char *command, const char *what, const char *text,
                    struct buf *key) MUST_CHECK;
+/* The same for a prefix or the bound of a span. One that seems to lack its flag is refused,
+ * because a command would find none of the keys that were meant, and succeed. */
+bool key_form_read_prefix(struct key_form form, const char *command, const char *what,
+                          const char *text, struct buf *prefix) MUST_CHECK;
 /* The same, but what is wrong is appended to `error`. */
-bool key_form_take(struct key_form form, const char *command, const char *what, const char *text,
-                   struct buf *key, struct buf *error) MUST_CHECK;
-/* The same without a word on standard error. False: `problem` continues a sentence that begins
+bool key_form_take_prefix(struct key_form form, const char *what, const char *text,
+                          struct buf *prefix, struct buf *error) MUST_CHECK;
+/* Any key, without a word on standard error. False: `problem` continues a sentence that begins
  * with the text. */
 bool key_form_parse(struct key_form form, struct slice text, struct buf *key,
                     struct buf *problem) MUST_CHECK;

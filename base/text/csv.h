@@ -12,14 +12,25 @@
 
 #define CSV_RECORD_BYTES_MAX (8u << 20)
 
+/* Spreadsheets quote the fields of any table. Databases and data sets that separate by tabs or bars
+ * seldom do. */
+enum csv_quoting {
+    CSV_QUOTING_ON,
+    CSV_QUOTING_OFF,     /* a quote is always an ordinary character */
+    CSV_QUOTING_UNKNOWN, /* a record that reads differently with the two is INVALID */
+};
+
 struct csv_record {
     /* Set by the owner; the rest begins as zeros. */
     uint8_t delimiter;
     bool padded; /* spaces around a field are not part of it */
+    enum csv_quoting quoting;
+    uint64_t unused; /* a bit for each of the first fields whose text does not matter */
 
     size_t count;     /* of complete fields */
     bool in_quotes;   /* the record goes on in the next line */
     bool had_padding; /* spaces were dropped */
+    bool had_quotes;  /* around a field */
     size_t fed_bytes;
     struct buf text; /* the fields, one behind the other */
     struct buf ends; /* a uint32_t for each field: where it ends in `text` */
@@ -59,5 +70,14 @@ bool csv_header_search_is_over(const struct csv_header_search *search); /* no ti
 uint8_t csv_declared_delimiter(struct slice line);                      /* of "sep=;", else 0 */
 /* Reads the value of --delimiter; an empty one gives 0. Returns NULL, or what is wrong. */
 const char *csv_parse_delimiter(const char *option, uint8_t *ret_delimiter);
+
+#define CSV_QUOTING_CHOICES "auto|on|off"
+#define CSV_QUOTING_HELP                                                                          \
+    "on: quotes enclose fields, as in CSV; off: they are text; auto: on with commas, semicolons " \
+    "or a quoted header, else stop where it matters"
+enum csv_quoting csv_parse_quoting(const char *choice); /* of --quoting; auto is UNKNOWN */
+/* The quoting of the rows, by what the user has said and what the table's start shows. */
+enum csv_quoting csv_settle_quoting(enum csv_quoting given, uint8_t delimiter,
+                                    bool has_quoted_header);
 
 #endif

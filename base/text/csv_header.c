@@ -18,6 +18,17 @@ const char *csv_parse_delimiter(const char *option, uint8_t *ret_delimiter) {
     return NULL;
 }
 
+enum csv_quoting csv_parse_quoting(const char *choice) {
+    if (strcmp(choice, "on") == 0) return CSV_QUOTING_ON;
+    return strcmp(choice, "off") == 0 ? CSV_QUOTING_OFF : CSV_QUOTING_UNKNOWN;
+}
+
+enum csv_quoting csv_settle_quoting(enum csv_quoting given, uint8_t delimiter,
+                                    bool has_quoted_header) {
+    const bool is_csv = delimiter == ',' || delimiter == ';' || has_quoted_header;
+    return given == CSV_QUOTING_UNKNOWN && is_csv ? CSV_QUOTING_ON : given;
+}
+
 /* Whether the line is a whole record with this delimiter. */
 static bool split(struct slice line, uint8_t delimiter, struct csv_record *record) {
     struct buf ignored = {0}; /* a line that is malformed is no header */

@@ -48,23 +48,33 @@ static void take_quoted(struct csv_record *record, struct cursor *in) {
     }
 }
 
-static void take_field(struct csv_record *record, struct cursor *in) {
+/* True: it has quotes around it. */
+static bool take_field(struct csv_record *record, struct cursor *in) {
     if (!record->in_quotes) {
         skip_padding(record, in);
-        if (!is_next(in, '"')) {
+        if (!is_next(in, '"') || record->quoting == CSV_QUOTING_OFF) {
             take_unquoted(record, in);
-            return;
+            return false;
         }
         in->at++;
-        record->in_quotes = true;
+        record->in_quotes = record->had_quotes = true;
     }
     take_quoted(record, in);
     skip_padding_after_quote(record, in);
+    return true;
+}
+
+/* Of a quoted field that began at `start`: whether the record is the same if quotes are text. */
+static bool is_indifferent(const struct csv_record *record, const uint8_t *start,
+                           const struct cursor *in) {
+    const bool is_unused = record->count < 64 && (record->unused >> record->count & 1);
+    return is_unused && !record->in_quotes && at_field_end(record, in) &&
+           !memchr(start, record->delimiter, (size_t)(in->at - start));
 }
 
 static void begin_record(struct csv_record *record) {
     record->count = record->fed_bytes = 0;
-    record->had_padding = false;
+    record->had_padding = record->had_quotes = false;
     buf_clear(&record->text);
     buf_clear(&record->ends);
 }
@@ -80,12 +90,21 @@ enum status csv_record_feed(struct csv_record *record, struct slice line, struct
         return STATUS_INVALID;
     }
     for (;; in.at++) {
-        take_field(record, &in);
+        const uint8_t *start = in.at;
+        if (take_field(record, &in) && record->quoting == CSV_QUOTING_UNKNOWN &&
+            !is_indifferent(record, start, &in)) {
+            record->in_quotes = false;
+            buf_printf(error,
+                       "field %zu begins with a quote; give --quoting off if quotes are text in "
+                       "this file, or --quoting on if they enclose fields, as a spreadsheet's do",
+                       record->count + 1);
+            return STATUS_INVALID;
+        }
         if (record->in_quotes) return STATUS_OK;
         if (!at_field_end(record, &in)) {
             buf_printf(error,
                        "text follows the closing quote of field %zu; a quote inside quotes is "
-                       "written twice",
+                       "written twice, and --quoting off takes all quotes as text",
                        record->count + 1);
             return STATUS_INVALID;
         }

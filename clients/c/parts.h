@@ -21,8 +21,8 @@
 struct library_batch {
     /* Its `done` is called once. After a failure, some of the parts may be written. */
     struct library_write write;
-    /* It has only puts, no guards, and a request id with room for LIBRARY_PART_SUFFIX_BYTES more.
-     * This must be the same in each run. */
+    /* It has only puts or only inserts, no guards, and a request id with room for
+     * LIBRARY_PART_SUFFIX_BYTES more. This must be the same in each run. */
     bool may_be_cut;
     bool has_done_part; /* set before `done` is called */
 };

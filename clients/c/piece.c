@@ -35,9 +35,13 @@ static int compare_rows(const void *left, const void *right) {
 
 static void drop_superseded(struct library_piece *piece) {
     size_t kept = 1;
-    for (size_t i = 1; i < piece->count; i++)
-        if (!slice_equal(piece->rows[i].key, piece->rows[kept - 1].key))
-            piece->rows[kept++] = piece->rows[i];
+    for (size_t i = 1; i < piece->count; i++) {
+        const struct library_piece_row *row = &piece->rows[i], *last = &piece->rows[kept - 1];
+        if (!slice_equal(row->key, last->key))
+            piece->rows[kept++] = *row;
+        else if (!slice_equal(row->value, last->value))
+            piece->disputed = row->key;
+    }
     piece->superseded = piece->count - kept;
     piece->count = kept;
 }

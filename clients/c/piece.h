@@ -38,7 +38,8 @@ struct library_piece {
     /* ---- set by library_piece_sort and library_piece_cut ---- */
     struct library_piece_batch *batches; /* in key order */
     size_t batch_count, batch_cap;
-    size_t superseded; /* rows that are in no batch, because a later one has their key */
+    size_t superseded;     /* rows that are in no batch, because a later one has their key */
+    struct slice disputed; /* the key of such a row whose value differs; empty: there is none */
 };
 
 void library_piece_add(struct library_piece *piece,

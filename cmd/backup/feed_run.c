@@ -142,7 +142,7 @@ static const char *parse_sink_and_prefix(struct run *run) {
 
 static bool configure(struct run *run, struct buf *error) {
     const struct feed_options *options = run->options;
-    if (!key_form_take(options->form, COMMAND, "--prefix", options->prefix, &run->prefix, error))
+    if (!key_form_take_prefix(options->form, "--prefix", options->prefix, &run->prefix, error))
         return false;
     const char *name = options->name.items[0].text, *problem = parse_sink_and_prefix(run);
     struct moment after = {0};

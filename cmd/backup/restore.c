@@ -98,8 +98,7 @@ struct run {
 static bool parse_prefix(const struct run *run, const char *flag, const char *text,
                          struct buf *out) {
     struct buf *error = &run->job->error;
-    if (!key_form_take(run->options->form, restore_table.command, flag, text, out, error))
-        return false;
+    if (!key_form_take_prefix(run->options->form, flag, text, out, error)) return false;
     if (out->len > TXN_KEY_BYTES_MAX)
         buf_printf(error, "%s has %zu bytes, and a key has %u at most", flag, out->len,
                    TXN_KEY_BYTES_MAX);

@@ -11,17 +11,14 @@
 
 struct delete_span_options {
     struct kv_options kv;
-    char *prefix;
+    struct span_options span;
     uint64_t as_of;
-    bool to_last_key;
 };
 
 #define OPTION(...) OPTION_OF(struct delete_span_options, __VA_ARGS__)
 
 static const struct config_option delete_span_option_table[] = {
-    SPAN_PREFIX(struct delete_span_options),
-    OPTION("to-last-key", CONFIG_BOOL, to_last_key, "false", "", 0, 0,
-           "allow a span without END, which reaches to the last key"),
+    SPAN_OPTIONS(struct delete_span_options),
     OPTION("as-of", CONFIG_U64, as_of, "0", "", 0, UINT64_MAX,
            "keep the keys that were written after this version; 0: after the command began"),
     KV_CONSENT(struct delete_span_options),
@@ -89,12 +86,10 @@ static int delete_span(struct kv_session *session, const struct delete_span_opti
 
 /* An unset variable in a script must not widen the span. NULL: it is as its author meant it. */
 static const char *doubt_about(const struct delete_span_options *options, const struct span *span) {
-    if (options->prefix[0]) return NULL;
+    if (options->span.prefix[0]) return NULL;
     if (options->kv.operands.count == 0)
         return "give START and END, or a --prefix that is not empty";
-    if (span->end.len == 0 && !options->to_last_key)
-        return "give --prefix to delete the keys that begin with START, or give an END that is not "
-               "empty. --to-last-key would delete every key from START on, whatever its prefix";
+    if (span->end.len == 0 && !options->span.to_last_key) return SPAN_ADVICE_ON_OPEN_END;
     if (span->end.len > 0 &&
         slice_compare(slice_from_buf(&span->start), slice_from_buf(&span->end)) >= 0)
         return "END must come after START";
@@ -105,7 +100,7 @@ static int run(struct kv_session *session, void *target) {
     const struct delete_span_options *options = target;
     struct span span = {0};
     int exit_code = CMD_USAGE;
-    if (span_choose(session, COMMAND, options->prefix, &span)) {
+    if (span_choose(session, COMMAND, &options->span, &span)) {
         const char *doubt = doubt_about(options, &span);
         if (doubt)
             common_complain_text(COMMAND, "%s", doubt);

@@ -1,6 +1,6 @@
 /* `flotilla export`: a span as of one version, as JSON lines (json_row.h), a page at a time.
  *
- * With --to a header comes first, and an end only after the last page (rows/export_frame.h). */
+ * A header comes first, and an end only after the last page (rows/export_frame.h). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,16 +20,17 @@
 
 struct export_options {
     struct kv_options kv;
-    char *prefix, *to;
+    struct span_options span;
+    char *to;
     bool resume;
 };
 
 static const struct config_option export_option_table[] = {
     {"to", CONFIG_PATH, offsetof(struct export_options, to), "", "", 0, 0,
-     "write to this file (- for standard output), with a header and a trailer that import checks"},
+     "write to this file instead of standard output"},
     {"resume", CONFIG_BOOL, offsetof(struct export_options, resume), "false", "", 0, 0,
      "continue the file of --to where the same command was stopped, if it was"},
-    SPAN_PREFIX(struct export_options),
+    SPAN_OPTIONS(struct export_options),
     KV_ENTRY(struct export_options, "at", CONFIG_TEXT, at, "now", "", 0, 0,
              "the moment to export: a version, a time (2026-12-26 14:05, local or with a zone), an "
              "age (-10m) or 'now'"),
@@ -45,13 +46,13 @@ static const struct config_table export_table = {
         "Exports the keys from START up to but not including END, or all keys, for `flotilla "
         "import`. Each line is a JSON object with key and value (key_hex and value_hex for binary "
         "data). Entries of journals and rows of ledgers also have their version. The export is one "
-        "consistent snapshot and does not block writes. The file of --to "
-        "appears only when it is complete, and import refuses a truncated or damaged copy. Without "
-        "--to, bare rows go to standard output. Progress goes to standard error; --timeout-ms "
+        "consistent snapshot and does not block writes. A header and a trailer enclose the rows, "
+        "so import refuses a truncated or damaged copy. The file of --to appears only when it is "
+        "complete. Progress goes to standard error; --timeout-ms "
         "applies to each page. Exit codes: 0 complete, 1 the output could not be written, 2 usage "
-        "error, 3 timed out (the message says how to resume), 5 permission denied.",
+        "error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla export --to all.jsonl\n"
-                "  flotilla export --prefix issuer/ --to - | gzip >issuers.jsonl.gz\n"
+                "  flotilla export --prefix issuer/ | gzip >issuers.jsonl.gz\n"
                 "  flotilla export a m --at 467139245670400000 --to a-to-m.jsonl\n",
     TABLE_OPTIONS(export_option_table),
     SPAN_OPERANDS(struct export_options),
@@ -61,10 +62,8 @@ struct export_run {
     struct kv_session *session;
     struct span span;
     struct progress progress;
-    uint64_t as_of;    /* the version of the cut; 0: no page has come */
-    struct buf resume; /* the first key that is not printed */
-    bool cut_off;      /* nobody takes the rows */
-    bool framed;       /* by a header and an end */
+    uint64_t as_of; /* the version of the cut; 0: no page has come */
+    bool cut_off;   /* nobody takes the rows */
     struct export_tally tally;
     struct ledger_copy_source history;
     struct export_file file; /* not open: the rows go to standard output */
@@ -104,37 +103,14 @@ static bool print_page(void *ctx, const struct router_reply *reply) {
     run->progress.bytes += out.len;
     progress_note_left(&run->progress, reply->ranges_left);
     run->as_of = reply->as_of;
-    if (reply->more) buf_assign(&run->resume, reply->resume);
     emit_take(run, &out);
     progress_show(&run->progress);
     return !run->cut_off;
 }
 
-/* In hexadecimal, since the bounds may be any bytes. Import takes a file that has both forms. */
-static void say_how_to_go_on(const struct export_run *run) {
-    struct buf text = {0};
-    buf_printf(&text,
-               "incomplete after %" PRIu64 " rows; append the rest with: flotilla export "
-               "--router %s --at %" PRIu64 " --hex ",
-               run->progress.rows, kv_session_options(run->session)->router, run->as_of);
-    kv_append_word(&text, slice_from_buf(&run->resume), true);
-    if (run->span.end.len > 0) buf_append_byte(&text, ' ');
-    kv_append_word(&text, slice_from_buf(&run->span.end), true);
-    common_complain("export", &text);
-    buf_done(&text);
-}
-
-/* `flotilla export FILE` is an easy mistake, and would pass for the export of an empty span. */
-static void explain_empty_span(const struct export_run *run) {
-    const struct span *span = &run->span;
-    if (run->progress.rows == 0 && span->start.len > 0 && span->end.len == 0)
-        common_complain_text(
-            "export", "no keys from START on; to write a file, use: flotilla export --to FILE");
-}
-
 static bool is_standard_output(const char *path) {
     struct stat named, output;
-    return strcmp(path, "-") == 0 ||
+    return path[0] == 0 || strcmp(path, "-") == 0 ||
            (stat(path, &named) == 0 && fstat(STDOUT_FILENO, &output) == 0 &&
             named.st_dev == output.st_dev && named.st_ino == output.st_ino);
 }
@@ -189,7 +165,6 @@ static int read_earlier_rows(struct export_run *run) {
  * failed scan for an empty span. The exit code. */
 static int begin_frame(struct export_run *run, const struct export_options *options) {
     struct buf header = {0};
-    run->framed = true;
     if (!is_standard_output(options->to)) {
         enum status status = open_file(run, options);
         if (status != STATUS_OK) return common_exit_code(status);
@@ -242,18 +217,16 @@ static int export_span(struct export_run *run, uint64_t at) {
     if (library_scan_after(&request, slice_from_buf(&run->file.last_key), &start))
         exit_code = kv_scan(run->session, &request, 0, print_page, run);
     buf_done(&start);
-    if (exit_code == CMD_UNAVAILABLE && run->as_of > 0 && !run->framed) say_how_to_go_on(run);
-    if (exit_code == CMD_UNAVAILABLE && run->framed)
+    if (exit_code == CMD_UNAVAILABLE)
         common_complain_text("export", "incomplete, so %s",
                              run->file.whole.stream
                                  ? "the file was not written; run it again with --resume"
                                  : "the output has no trailer; run it again");
     if (exit_code != CMD_OK) return exit_code;
-    if (run->framed && !run->cut_off) end_frame(run);
+    if (!run->cut_off) end_frame(run);
     if (run->cut_off) return CMD_FAILED; /* kv_main tells of standard output */
     progress_finish(&run->progress);
     fprintf(stderr, "as of version %" PRIu64 "\n", run->as_of);
-    explain_empty_span(run);
     return CMD_OK;
 }
 
@@ -282,13 +255,14 @@ static int run_export(struct kv_session *session, void *target) {
     struct export_run run = {.session = session};
     uint64_t at;
     bool sound =
-        span_choose(session, "export", options->prefix, &run.span) && parse_at(session, &at);
-    if (sound && options->resume && (!options->to[0] || is_standard_output(options->to))) {
+        span_choose(session, "export", &options->span, &run.span) && parse_at(session, &at);
+    if (!sound && options->kv.operands.count == 1 && !options->to[0])
+        common_complain_text("export", "to write a file, use: flotilla export --to FILE");
+    if (sound && options->resume && is_standard_output(options->to)) {
         common_complain_text("export", "--resume needs --to FILE");
         sound = false;
     }
-    int exit_code = sound ? CMD_OK : CMD_USAGE;
-    if (sound && options->to[0]) exit_code = begin_frame(&run, options);
+    int exit_code = sound ? begin_frame(&run, options) : CMD_USAGE;
     if (exit_code == CMD_OK) exit_code = export_span(&run, at);
     if (run.error.len > 0) common_complain("export", &run.error);
     if (exit_code == CMD_USAGE && run.file.as_of > 0)
@@ -297,7 +271,6 @@ static int run_export(struct kv_session *session, void *target) {
     export_file_done(&run.file, run.file.as_of > 0 || (run.tally.rows > 0 && !run.cut_off));
     buf_done(&run.error);
     span_done(&run.span);
-    buf_done(&run.resume);
     ledger_copy_source_done(&run.history);
     return exit_code;
 }

@@ -11,7 +11,8 @@
  *    says whether there are pieces, because the earlier run may have had another kind of input,
  *    or a release without pieces. With pieces, a batch that crosses ranges is sent in parts, which
  *    are the same in each run too (clients/c/parts.h).
- * 3. Nothing of an export with a header is written before all of it is checked. */
+ * 3. Nothing of an export with a header is written before all of it is checked.
+ * 4. Without --overwrite no value is replaced, not even an earlier row's (import_overlap.h). */
 #include <inttypes.h>
 #include <unistd.h>
 
@@ -32,6 +33,14 @@ static int finish(struct import *import, enum status status, const struct buf *e
         if (batch->count > 0) import->next_line = batch->first_line;
         common_complain_text("import", "interrupted");
         return import_follows_an_attempt(import) ? CMD_UNKNOWN : CMD_UNAVAILABLE;
+    }
+    if (status == STATUS_NOT_FOUND && import->reader.state == ROW_UNDECIDED &&
+        import->reading.format == ROW_FORMAT_ANY) {
+        common_complain_text("import",
+                             "%s is empty, as after an export that has failed; if it may be empty, "
+                             "name its --format, such as jsonl",
+                             import->name);
+        return CMD_FAILED;
     }
     int exit_code = batch->count > 0 ? import_write_batches(import, 1) : CMD_OK;
     if (exit_code != CMD_OK || status == STATUS_NOT_FOUND) return exit_code;
@@ -87,10 +96,10 @@ static void say_what_is_imported(const struct import *import) {
     const struct key_repeats *keys = &import->keys;
     struct progress left = import->progress;
     if (keys->repeated > 0)
-        common_complain_text("import",
-                             "%s: %" PRIu64 " of %" PRIu64
-                             " rows had the key of an earlier row; the last value wins",
-                             import->name, keys->repeated, left.rows);
+        common_complain_text(
+            "import", "%s: %" PRIu64 " of %" PRIu64 " rows had the key of an earlier row%s",
+            import->name, keys->repeated, left.rows,
+            import->options->overwrite ? "; the last value wins" : ", and its value");
     if (keys->unchecked > 0) {
         common_complain_text(
             "import",
@@ -124,7 +133,6 @@ static int import_from(struct import *import, int fd) {
         (struct import_history){import->session, import->name, import->options->from_line,
                                 import->options->accept_damage, .ledgers.check = &import->check};
     import->check = (struct export_check){import_history_note, &import->history};
-    import->overlap = (struct import_overlap){import->session, import->name};
     import->parts.questions = (struct library_question_caller){
         kv_library(import->session), kv_loop(import->session), import->options->kv.router};
     int exit_code = import_lines(import);
@@ -141,13 +149,11 @@ static int import_from(struct import *import, int fd) {
         say_what_is_left_out(import);
         exit_code = CMD_FAILED;
     } else {
-        import_overlap_say_if_unsure(&import->overlap);
         say_what_is_imported(import);
     }
     row_reader_done(&import->reader);
     export_check_done(&import->check);
     import_history_done(&import->history);
-    import_overlap_done(&import->overlap);
     library_parts_done(&import->parts);
     for (uint32_t i = 0; i < LIBRARY_WRITES_MAX; i++)
         arena_done(&import->batches[i].arena);
@@ -182,7 +188,7 @@ static int run_from_etcd(struct kv_session *session, const struct import_options
                                        (options->etcd.user[0] ? IMPORT_INPUT_ETCD_LOGIN : 0));
     if (options->kv.operands.count == 0 && options->from_line == 1 && !options->kv.request_id[0] &&
         !options->prefix[0] && !options->kv.tuple)
-        return import_etcd(session, &options->etcd);
+        return import_etcd(session, &options->etcd, options->overwrite);
     common_complain_text(
         "import", "--from-etcd takes no FILE, --prefix, --tuple, --from-line or --request-id");
     return CMD_USAGE;
@@ -202,7 +208,8 @@ static int import_path(struct import *import, const char *path) {
 /* False: said what is wrong. */
 static bool choose_prefix(struct import *import, struct buf *bytes) {
     const struct key_form form = kv_key_form(&import->options->kv);
-    if (!kv_bytes(import->session, "--prefix", import->options->prefix, bytes)) return false;
+    if (!key_form_read_prefix(form, "import", "--prefix", import->options->prefix, bytes))
+        return false;
     const struct slice prefix = slice_from_buf(bytes);
     import->prefix = (struct key_prefix){prefix, form.tuple};
     if (!form.tuple || prefix.len == 0 || key_form_is_tuple(form, prefix)) return true;

@@ -5,9 +5,12 @@
 #include <sys/stat.h>
 
 #include "cmd/kv/consent.h"
+#include "cmd/kv/import_overlap.h"
 
 /* Fewer rows at the end of a file are not worth a question and a plan. */
 #define CUT_ROWS_MIN 64U
+/* Of a batch whose keys others keep creating. */
+#define COMPARISONS_MAX 8U
 
 _Static_assert(2 * LIBRARY_BATCH_ROWS <= TXN_COMMAND_PARTS_MAX, "a batch is one write");
 
@@ -39,18 +42,38 @@ bool import_batch_is_full(const struct import_batch *batch) {
 void import_batch_clear(struct import_batch *batch) {
     arena_reset(&batch->arena);
     batch->bytes = batch->count = 0;
-    batch->is_of_piece = false;
+    batch->is_of_piece = batch->meets_keys = batch->has_done_part = false;
+}
+
+static void say_failure(const struct import *import, const struct import_batch *batch,
+                        const char *outcome, struct slice why) {
+    const bool needs_reading = import->batch_exit_code == CMD_DENIED && !import->options->overwrite;
+    common_complain_text(
+        "import", "%s, %slines %" PRIu64 " to %" PRIu64 ": %s: %.*s%s", import->name,
+        batch->is_of_piece || batch->has_done_part ? "some of the " : "", batch->first_line,
+        batch->last_line, outcome, (int)why.len, (const char *)why.data,
+        needs_reading ? "; with --overwrite, which replaces values, it needs no `read`" : "");
+}
+
+void import_refuse_batch(struct import *import, const struct import_batch *batch,
+                         struct slice why) {
+    import->refused = true;
+    import->batch_exit_code = CMD_FAILED;
+    say_failure(import, batch, "refused", why);
 }
 
 static void batch_answered(void *ctx, const struct router_reply *reply) {
-    const struct import_batch *batch = ctx;
+    struct import_batch *batch = ctx;
     struct import *import = batch->import;
     bool decided = reply->code == ROUTER_OK;
+    batch->meets_keys = decided && reply->outcome->result == TXN_REFUSED_EXISTS;
     if (decided && reply->outcome->result == TXN_DONE) {
         import->progress.rows += batch->count;
         return;
     }
-    import->has_written_part |= batch->sent->has_done_part;
+    batch->has_done_part |= batch->sent->has_done_part;
+    import->has_written_part |= batch->has_done_part;
+    if (batch->meets_keys) return;
     if (import->batch_exit_code == CMD_UNKNOWN) return; /* that batch needs the id again */
     const int earlier_exit_code = import->batch_exit_code;
     bool unknown = reply->code == ROUTER_UNKNOWN || import_follows_an_attempt(import);
@@ -67,19 +90,7 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
     const char *outcome =
         unknown ? "unknown whether an earlier run imported them; this one did not" : "not done";
     if (reply->code == ROUTER_UNKNOWN) outcome = "unknown whether done";
-    common_complain_text("import", "%s, %slines %" PRIu64 " to %" PRIu64 ": %s: %.*s", import->name,
-                         batch->is_of_piece || batch->sent->has_done_part ? "some of the " : "",
-                         batch->first_line, batch->last_line, decided ? "refused" : outcome,
-                         (int)why.len, (const char *)why.data);
-}
-
-/* Whether an earlier run may have written some of the lines. Even `--from-line 1` says so, unless
- * it only skips what stands above a header. */
-static bool resumes(const struct import *import) {
-    const struct import_options *options = import->options;
-    const bool is_given = options->has_line_flag || options->from_line > 1;
-    return import_follows_an_attempt(import) ||
-           (is_given && options->from_line > import->reader.header_line);
+    say_failure(import, batch, decided ? "refused" : outcome, why);
 }
 
 /* The rows of journals and ledgers stay together, and with their guards. */
@@ -94,14 +105,60 @@ static bool may_be_cut(const struct import *import, const struct import_batch *b
     return true;
 }
 
+static void make_sendable(struct import *import, struct import_batch *batch,
+                          struct library_batch *sent) {
+    *sent = (struct library_batch){.write = {.command = &batch->command,
+                                             .timeout_us = import->options->kv.timeout_ms * 1000,
+                                             .done = batch_answered,
+                                             .ctx = batch},
+                                   .may_be_cut = may_be_cut(import, batch)};
+    batch->sent = sent;
+}
+
+/* Each run finds other rows missing, so this is a request of its own. */
+static void write_missing_rows(struct import *import, struct import_batch *batch) {
+    struct buf why = {0};
+    const int exit_code = import_overlap_leave_out(import->session, &batch->command, &why);
+    if (exit_code == CMD_FAILED) {
+        import_refuse_batch(import, batch, slice_from_buf(&why));
+    } else if (exit_code != CMD_OK) {
+        import->batch_exit_code = import_follows_an_attempt(import) ? CMD_UNKNOWN : exit_code;
+        say_failure(import, batch, "cannot be compared with the stored values",
+                    slice_from_buf(&why));
+    } else if (batch->command.op_count == 0) {
+        batch->meets_keys = false;
+        import->progress.rows += batch->count;
+    } else {
+        const struct library_request_id fresh = library_request_id_new();
+        batch->command.request_id = arena_copy(&batch->arena, slice_from_text(fresh.text));
+        make_sendable(import, batch, import->sent);
+        library_parts_write(&import->parts, import->sent, 1);
+    }
+    buf_done(&why);
+}
+
+static void complete_batch(struct import *import, struct import_batch *batch) {
+    for (uint32_t tries = 0; batch->meets_keys && import->batch_exit_code == CMD_OK; tries++) {
+        if (tries < COMPARISONS_MAX)
+            write_missing_rows(import, batch);
+        else
+            import_refuse_batch(import, batch, SLICE_LITERAL("others keep writing their keys"));
+    }
+}
+
+/* The inserts have other ids than the puts, so a refused run can be repeated with --overwrite. */
+static void name_batch(const struct import *import, struct import_batch *batch) {
+    snprintf(batch->request_id, sizeof(batch->request_id), "%s%c%" PRIu64, import->id,
+             import->options->overwrite ? (batch->is_of_piece ? '+' : '-')
+                                        : (batch->is_of_piece ? ':' : '.'),
+             batch->origins[0].line);
+}
+
 int import_write_batches(struct import *import, uint32_t count) {
-    struct library_write writes[LIBRARY_WRITES_MAX];
-    struct library_batch *sent = import->sent;
     uint32_t write_count = 0;
     for (uint32_t i = 0; i < count && import->batch_exit_code == CMD_OK; i++) {
         struct import_batch *batch = &import->batches[i];
-        snprintf(batch->request_id, sizeof(batch->request_id), "%s%c%" PRIu64, import->id,
-                 batch->is_of_piece ? '+' : '-', batch->origins[0].line);
+        name_batch(import, batch);
         batch->import = import;
         batch->command = (struct txn_command){.request_id = slice_from_text(batch->request_id),
                                               .op_count = batch->count,
@@ -109,25 +166,19 @@ int import_write_batches(struct import *import, uint32_t count) {
                                               .guards = batch->guards};
         import->batch_exit_code = import_history_prepare(&import->history, &batch->command,
                                                          batch->origins, &batch->arena);
+        if (!import->options->overwrite) import_overlap_protect(&batch->command);
         kv_consent_if_given(import->session, &batch->command);
         if (batch->command.op_count == 0) { /* all its rows are the copier's, or left out */
             if (import->batch_exit_code == CMD_OK) import->progress.rows += batch->count;
             continue;
         }
-        writes[write_count] =
-            (struct library_write){.command = &batch->command,
-                                   .timeout_us = import->options->kv.timeout_ms * 1000,
-                                   .done = batch_answered,
-                                   .ctx = batch};
-        sent[write_count] = (struct library_batch){.write = writes[write_count],
-                                                   .may_be_cut = may_be_cut(import, batch)};
-        batch->sent = &sent[write_count++];
+        make_sendable(import, batch, &import->sent[write_count++]);
     }
     const bool is_prepared = import->batch_exit_code == CMD_OK;
-    if (is_prepared && write_count > 0) {
-        if (!resumes(import)) import_overlap_search(&import->overlap, writes, write_count);
-        library_parts_write(&import->parts, sent, write_count);
-    }
+    if (is_prepared && write_count > 0)
+        library_parts_write(&import->parts, import->sent, write_count);
+    for (uint32_t i = 0; i < count; i++)
+        complete_batch(import, &import->batches[i]);
     if (import->batch_exit_code != CMD_OK) import->next_line = import->batches[0].first_line;
     if (!is_prepared && import->progress.rows == 0) import->next_line = 1;
     for (uint32_t i = 0; i < count; i++)
@@ -147,10 +198,6 @@ static void say_notices(struct import *import) {
     struct row_reader *reader = &import->reader;
     if (reader->table.notice[0])
         common_complain_text("import", "%s: %s", import->name, reader->table.notice);
-    if (reader->table.drops_unasked)
-        common_complain_text("import",
-                             "%s: only the column of values is stored; --whole-rows stores all",
-                             import->name);
     if (reader->keeps_base64)
         common_complain_text("import",
                              "warning: %s seems to have rows of etcd, which are stored in base64; "
@@ -163,13 +210,14 @@ static void say_notices(struct import *import) {
                              import->name);
     import->has_told_of_lease = reader->has_met_lease;
     reader->table.notice[0] = 0;
-    reader->table.drops_unasked = reader->keeps_base64 = false;
+    reader->keeps_base64 = false;
 }
 
 /* An export is refused at its header, before any row of it is written. */
 static enum status add_prefix(struct import *import, struct buf *error) {
     struct row_reader *reader = &import->reader;
-    if (import->prefix.bytes.len == 0 && !import->prefix.is_tuple) return STATUS_OK;
+    if (import->prefix.bytes.len == 0 && !import->prefix.is_tuple)
+        return reader->has_row ? key_prefix_apply(&import->prefix, &reader->row, error) : STATUS_OK;
     const struct txn_op put = {.key = slice_from_buf(&reader->row.key),
                                .value = slice_from_buf(&reader->row.value)};
     if (import->history.is_in_export) reader->first_line = reader->next_line - 1;

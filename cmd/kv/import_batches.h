@@ -7,7 +7,6 @@
 #include "cmd/cli/progress.h"
 #include "cmd/kv/import_history.h"
 #include "cmd/kv/import_options.h"
-#include "cmd/kv/import_overlap.h"
 #include "cmd/rows/export_check.h"
 #include "cmd/rows/key_prefix.h"
 #include "cmd/rows/key_repeats.h"
@@ -17,7 +16,9 @@
 struct import_batch {
     struct import *import;
     uint64_t first_line, last_line;
-    bool is_of_piece; /* then the lines are the piece's, and it has only some of them */
+    bool is_of_piece;   /* then the lines are the piece's, and it has only some of them */
+    bool meets_keys;    /* its write was refused because one exists */
+    bool has_done_part; /* of a write that has failed */
     char request_id[TXN_REQUEST_ID_BYTES_MAX + 1];
     struct txn_command command;
     const struct library_batch *sent; /* while it is written */
@@ -41,7 +42,6 @@ struct import {
     struct row_reader reader;
     struct export_check check;
     struct import_history history;
-    struct import_overlap overlap;
     struct import_batch batches[LIBRARY_WRITES_MAX]; /* one for each stripe */
     struct library_batch sent[LIBRARY_WRITES_MAX];   /* those that are being written */
     struct progress progress;
@@ -68,5 +68,7 @@ void import_batch_clear(struct import_batch *batch);
 /* Writes the first `count` batches at once, and clears them. Returns the exit code. After a failure
  * `next_line` is the first batch's first. */
 int import_write_batches(struct import *import, uint32_t count);
+/* Ends the import at a batch that cannot be written for this reason. */
+void import_refuse_batch(struct import *import, const struct import_batch *batch, struct slice why);
 
 #endif

@@ -13,6 +13,7 @@
 #include "clients/c/retry.h"
 #include "cmd/cli/progress.h"
 #include "cmd/kv/consent.h"
+#include "cmd/kv/import_overlap.h"
 #include "etcd/import/source.h"
 #include "leases/leases.h"
 #include "program/password.h"
@@ -26,13 +27,15 @@
 struct copy {
     struct kv_session *session;
     uint64_t timeout_us;
+    bool may_overwrite;
     struct etcd_source *source;
     struct router_runtime *runtime;
     struct arena arena; /* of one page */
     struct progress progress;
     uint64_t leases, expired_keys;
-    bool answered;          /* the present request */
-    enum txn_result result; /* of the last write */
+    bool answered;           /* the present request */
+    enum txn_result result;  /* of the last write */
+    uint32_t refusing_index; /* likewise */
     int exit_code;
     struct buf error;
 };
@@ -106,8 +109,51 @@ static void copy_leases(struct copy *copy) {
 
 static void written(void *ctx, const struct router_reply *reply) {
     struct copy *copy = ctx;
-    if (reply->code == ROUTER_OK) copy->result = reply->outcome->result;
+    if (reply->code == ROUTER_OK) {
+        copy->result = reply->outcome->result;
+        copy->refusing_index = reply->outcome->index;
+    }
     note_answer(copy, reply->code, reply->text);
+}
+
+struct comparison {
+    struct copy *copy;
+    struct txn_command *write;
+};
+
+static void compared(void *ctx, const struct router_reply *reply) {
+    const struct comparison *comparison = ctx;
+    struct copy *copy = comparison->copy;
+    struct txn_command *write = comparison->write;
+    note_answer(copy, reply->code, reply->text);
+    for (uint32_t i = 0; copy->exit_code == CMD_OK && i < reply->row_count; i++) {
+        const struct range_row *stored = &reply->rows[i];
+        const struct txn_op *put = &write->ops[write->guard_count];
+        write->guards[write->guard_count++] = (struct txn_guard){
+            .kind = TXN_GUARD_VERSION, .key = put->key, .version = stored->version};
+        if (stored->version == 0 || slice_equal(stored->value, put->value)) continue;
+        import_overlap_explain_stored(copy->session, put->key, &copy->error);
+        copy->exit_code = CMD_FAILED;
+    }
+}
+
+/* An insert takes no lease, so each put gets a guard on the version that it was compared with. */
+static void protect_values(struct copy *copy, struct txn_command *write) {
+    struct comparison comparison = {copy, write};
+    struct slice keys[BATCH_KEYS];
+    for (uint32_t i = 0; i < write->op_count; i++)
+        keys[i] = write->ops[i].key;
+    write->guards = ARENA_NEW_ARRAY(&copy->arena, struct txn_guard, write->op_count);
+    while (copy->exit_code == CMD_OK && write->guard_count < write->op_count) {
+        const struct router_request get = {.op = ROUTER_GET,
+                                           .read_mode = RANGE_READ_LINEARIZABLE,
+                                           .per_range = true,
+                                           .key_count = write->op_count - write->guard_count,
+                                           .keys = keys + write->guard_count};
+        router_submit_narrowed(router_runtime_router(copy->runtime), &get, now_us(copy), compared,
+                               &comparison);
+        await_answer(copy);
+    }
 }
 
 static void write_batch(struct copy *copy, struct txn_op *ops, uint32_t count) {
@@ -119,6 +165,9 @@ static void write_batch(struct copy *copy, struct txn_op *ops, uint32_t count) {
         copy->exit_code = CMD_FAILED;
         return;
     }
+    if (!copy->may_overwrite) protect_values(copy, &command);
+    if (copy->exit_code != CMD_OK) return;
+    const uint32_t own_guards = command.guard_count;
     kv_consent_if_given(copy->session, &command);
     lease_attach(&command, &copy->arena);
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
@@ -128,6 +177,10 @@ static void write_batch(struct copy *copy, struct txn_op *ops, uint32_t count) {
     if (copy->exit_code != CMD_OK) return;
     if (copy->result == TXN_DONE) {
         copy->progress.rows += count;
+    } else if (copy->result == TXN_REFUSED_GUARD && copy->refusing_index < own_guards) {
+        buf_printf(&copy->error, "another client is writing the same keys; stop it, or give "
+                                 "--overwrite to replace its values");
+        copy->exit_code = CMD_FAILED;
     } else if (copy->result == TXN_REFUSED_GUARD) {
         copy->expired_keys += count;
     } else {
@@ -226,7 +279,8 @@ static void close_cluster(struct copy *copy) {
     router_runtime_free(copy->runtime);
 }
 
-int import_etcd(struct kv_session *session, const struct import_etcd_options *options) {
+int import_etcd(struct kv_session *session, const struct import_etcd_options *options,
+                bool may_overwrite) {
     if (!options->placement[0]) {
         common_complain_text(
             "import",
@@ -234,6 +288,7 @@ int import_etcd(struct kv_session *session, const struct import_etcd_options *op
         return CMD_USAGE;
     }
     struct copy copy = {.session = session,
+                        .may_overwrite = may_overwrite,
                         .timeout_us = kv_session_options(session)->timeout_ms * 1000};
     if (succeeds(&copy, open_source(&copy, options)) &&
         succeeds(&copy, open_cluster(&copy, options->placement)))

@@ -31,6 +31,7 @@ struct import_etcd_options {
         INSECURE_ENDPOINT_OPTION(type, etcd.insecure_endpoint)
 
 /* The exit code; unless that is CMD_OK, it has said why. */
-int import_etcd(struct kv_session *session, const struct import_etcd_options *options);
+int import_etcd(struct kv_session *session, const struct import_etcd_options *options,
+                bool may_overwrite);
 
 #endif

@@ -268,7 +268,7 @@ static int admit_row(struct import_history *history, const struct ledger_copy_ro
     if (kind == LEDGER_COPY_BOOKS || kind == LEDGER_COPY_MARKER) {
         common_complain_text(COMMAND,
                              "%s has rows of a ledger, but no header and trailer to prove that "
-                             "they are complete; export them with --to FILE, or --to -",
+                             "they are complete; import a whole export of them",
                              history->name);
         return CMD_FAILED;
     }

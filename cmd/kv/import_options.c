@@ -20,6 +20,8 @@ static const struct special_option {
     {"key-file", IMPORT_INPUT_FILE, "--from-etcd reads no file"},
     {"delimiter", IMPORT_INPUT_TABLE, "the input is not CSV"},
     {"header", IMPORT_INPUT_TABLE, "the input is not CSV"},
+    {"columns", IMPORT_INPUT_TABLE, "the input is not CSV"},
+    {"quoting", IMPORT_INPUT_TABLE, "the input is not CSV"},
     {"key-column", IMPORT_INPUT_DOCUMENTS | IMPORT_INPUT_TABLE,
      "the input has just keys and values"},
     {"value-column", IMPORT_INPUT_DOCUMENTS | IMPORT_INPUT_TABLE,
@@ -41,7 +43,6 @@ static void note_given(void *target, const char *name, bool on_command_line) {
     struct import_options *options = target;
     if (on_command_line && strcmp(name, "encoding") == 0) options->has_encoding_flag = true;
     if (on_command_line && strcmp(name, "key-file") == 0) options->has_key_flag = true;
-    if (on_command_line && strcmp(name, "from-line") == 0) options->has_line_flag = true;
     for (size_t i = 0; on_command_line && i < SPECIAL_OPTIONS; i++)
         if (strcmp(name, special_options[i].name) == 0) options->given |= 1u << i;
 }
@@ -59,6 +60,9 @@ static const struct config_option import_option_table[] = {
      "put this before each key; with --tuple, each key becomes its next element",
      .flag_only = true},
     KEY_FORM_OPTIONS(struct import_options, kv),
+    {"overwrite", CONFIG_BOOL, offsetof(struct import_options, overwrite), "false", "", 0, 0,
+     "replace the values of keys that exist; of rows with the same key, the last wins",
+     .flag_only = true},
     {"from-line", CONFIG_U64, offsetof(struct import_options, from_line), "1", "", 0, 0,
      "start at this line, to resume after a failure"},
     {"stripes", CONFIG_U64, offsetof(struct import_options, stripes), "8", "", 1,
@@ -75,8 +79,12 @@ static const struct config_option import_option_table[] = {
      "flag"},
     {"delimiter", CONFIG_TEXT, offsetof(struct import_options, delimiter), "", "", 0, 0,
      "CSV: one character, or 'tab'; if empty, the one found in the header or first row"},
+    {"quoting", CONFIG_CHOICE, offsetof(struct import_options, quoting), "auto",
+     CSV_QUOTING_CHOICES, 0, 0, CSV_QUOTING_HELP, .flag_only = true},
+    {"columns", CONFIG_TEXT, offsetof(struct import_options, columns), "", "", 0, 0,
+     "CSV: names for all columns of a table without a header: id,title,year", .flag_only = true},
     {"key-column", CONFIG_TEXT, offsetof(struct import_options, key_column), "", "", 0, 0,
-     "CSV column or JSON field with the keys; if empty, key or key_hex"},
+     "CSV column or JSON field with the keys, or several: shop,day; if empty, key or key_hex"},
     {"value-column", CONFIG_TEXT, offsetof(struct import_options, value_column), "", "", 0, 0,
      "CSV column or JSON field with the values; if empty, value or value_hex, or else the whole "
      "row"},
@@ -99,7 +107,7 @@ const struct config_table import_table = {
     .synopsis =
         "Imports keys from FILE or standard input: JSON lines as `flotilla export` writes them, "
         "CSV or TSV with the columns key and value, or any table or JSON documents by "
-        "--key-column. It warns if there are keys that it may replace. A file from `export --to` "
+        "--key-column. Without --overwrite, it stops at a key that has another value. An export "
         "is verified first, and nothing is imported unless it is intact. Journals and ledgers keep "
         "their statements; if the source's clock was ahead, the import waits for up to a minute. "
         "Rows are written in batches, so an import is "
@@ -110,6 +118,7 @@ const struct config_table import_table = {
     .examples = "  flotilla import all.jsonl\n"
                 "  flotilla import limits.csv --key-column Account --value-column Limit\n"
                 "  flotilla import orders.jsonl --key-column id --prefix orders/\n"
+                "  flotilla import sales.tsv --columns shop,day,sum --key-column shop,day\n"
                 "  zcat issuers.jsonl.gz | flotilla import\n"
                 "  flotilla import all.jsonl --from-line 52001\n"
                 "  flotilla import --from-etcd 127.0.0.1:2379 --placement 127.0.0.1:7001\n"
@@ -125,6 +134,13 @@ static bool is(const char *word, const char *name) {
     return strcasecmp(word, name) == 0;
 }
 
+static size_t count_names(const char *list) {
+    size_t count = 0;
+    for (struct slice rest = slice_from_text(list); rest.len > 0; count++)
+        (void)slice_next_item(&rest); /* only their number matters */
+    return count;
+}
+
 const char *import_choose_reading(const struct import_options *options, const char *path,
                                   struct row_reader_options *ret_reading) {
     const char *dot = strrchr(path, '.');
@@ -136,13 +152,19 @@ const char *import_choose_reading(const struct import_options *options, const ch
     const struct csv_options csv = {
         .delimiter = delimiter,
         .prefers_tab = is(format, "tsv") || is(format, "tab"),
-        .no_header = !options->header,
+        .no_header = !options->header || options->columns[0],
+        .columns = options->columns[0] ? options->columns : NULL,
+        .quoting = csv_parse_quoting(options->quoting),
         .names = {options->key_column[0] ? options->key_column : NULL,
                   options->value_column[0] ? options->value_column : NULL, options->whole_rows}};
     bool has_names = csv.names.key || csv.names.value || csv.names.whole;
     bool is_table = csv.prefers_tab || is(format, "csv");
-    if (csv.no_header && has_names)
-        return "--key-column, --value-column and --whole-rows need a header; leave out --no-header";
+    if (csv.no_header && has_names && !csv.columns)
+        return "--key-column, --value-column and --whole-rows need the names of the columns; "
+               "without a header, give those with --columns";
+    _Static_assert(JSON_KEY_PARTS_MAX == 8, "the sentence has that number");
+    if (count_names(options->key_column) > JSON_KEY_PARTS_MAX)
+        return "--key-column takes up to 8 names";
     if (csv.names.whole && csv.names.value) return "give --whole-rows or --value-column, not both";
     *ret_reading = (struct row_reader_options){.csv = csv, .from_line = options->from_line};
     /* An encoding that is configured for `ledger import` must not alter files of UTF-8. */

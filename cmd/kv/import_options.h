@@ -9,10 +9,11 @@ struct import_options {
     struct kv_options kv;
     uint64_t from_line, stripes, stripe_bytes;
     char *format, *encoding, *delimiter, *key_column, *value_column, *key_file, *prefix;
-    bool header, accept_damage, whole_rows;
+    char *columns, *quoting;
+    bool header, accept_damage, whole_rows, overwrite;
     struct import_etcd_options etcd;
     uint32_t given; /* a bit for each of special_options */
-    bool has_encoding_flag, has_key_flag, has_line_flag;
+    bool has_encoding_flag, has_key_flag;
 };
 
 enum import_input {

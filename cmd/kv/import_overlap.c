@@ -1,114 +1,103 @@
 #include "cmd/kv/import_overlap.h"
 
-#include "ledger/rows/keys.h"
+#include <stdlib.h>
 
-/* A page ends with its range, or after a bounded number of deleted keys. */
-#define EXTRA_PAGES_MAX 256U
-/* A cluster that does not answer should be reported by the write, and not much later. */
-#define TIMEOUT_DIVISOR 4U
+#include "base/assert.h"
+#include "clients/c/piece.h"
+#include "clients/c/retry.h"
+#include "ledger/rows/copy.h"
 
-struct search {
-    struct import_overlap *overlap;
-    struct buf next; /* where it goes on; empty: nowhere */
+struct comparison {
+    struct kv_session *session;
+    struct txn_op *ops;
+    uint32_t compared, kept; /* the operations that stay move to the front */
+    struct buf *why;
+    int exit_code;
 };
 
-static bool is_of_ledger(struct slice key) {
-    struct slice name;
-    return ledger_of_key(key, &name);
+void import_overlap_protect(struct txn_command *write) {
+    for (struct txn_op *op = write->ops; op < write->ops + write->op_count; op++)
+        if (ledger_copy_kind_of(&(struct ledger_copy_row){op->key, op->value}) == LEDGER_COPY_OTHER)
+            op->kind = TXN_OP_INSERT;
 }
 
-static void warn(struct import_overlap *overlap, struct slice key) {
-    struct buf word = {0};
-    kv_append_key(&word, key, kv_key_form(kv_session_options(overlap->session)));
-    common_complain_text("import",
-                         "warning: %s may replace keys: its span already has some, such as %s. "
-                         "To keep tables apart, give each its own --prefix",
-                         overlap->name, buf_text(&word));
-    buf_done(&word);
-    overlap->is_over = true;
+static void append_key(const struct kv_session *session, struct slice key, struct buf *why) {
+    buf_printf(why, "the key ");
+    kv_append_key(why, key, kv_key_form(kv_session_options(session)));
 }
 
-static void on_page(void *ctx, const struct router_reply *reply) {
-    struct search *search = ctx;
-    struct import_overlap *overlap = search->overlap;
-    buf_clear(&search->next);
+void import_overlap_explain_stored(const struct kv_session *session, struct slice key,
+                                   struct buf *why) {
+    append_key(session, key, why);
+    buf_printf(why, " already has another value, which would be lost; give --overwrite to replace "
+                    "values");
+}
+
+void import_overlap_explain_repeated(const struct kv_session *session, struct slice key,
+                                     struct buf *why) {
+    append_key(session, key, why);
+    buf_printf(why,
+               " is in two rows with different values, so one would be lost; --key-column takes "
+               "several columns, and with --overwrite the last row wins");
+}
+
+static int compare_keys(const void *left, const void *right) {
+    return slice_compare(((const struct txn_op *)left)->key, ((const struct txn_op *)right)->key);
+}
+
+static int leave_out_repeats(const struct kv_session *session, struct txn_command *write,
+                             struct buf *why) {
+    qsort(write->ops, write->op_count, sizeof(*write->ops), compare_keys);
+    uint32_t kept = 1;
+    for (uint32_t i = 1; i < write->op_count; i++) {
+        const struct txn_op *op = &write->ops[i], *last = &write->ops[kept - 1];
+        if (!slice_equal(op->key, last->key)) {
+            write->ops[kept++] = *op;
+        } else if (!slice_equal(op->value, last->value)) {
+            import_overlap_explain_repeated(session, op->key, why);
+            return CMD_FAILED;
+        }
+    }
+    write->op_count = kept;
+    return CMD_OK;
+}
+
+static void on_values(void *ctx, const struct router_reply *reply) {
+    struct comparison *comparison = ctx;
     if (reply->code != ROUTER_OK) {
-        /* A user who may only write would hear that at every import. */
-        if (reply->code != ROUTER_DENIED) buf_assign(&overlap->failure, reply->text);
-        overlap->is_over = true;
-    } else if (reply->row_count == 0) {
-        if (reply->more) buf_assign(&search->next, reply->resume);
-    } else if (is_of_ledger(reply->rows->key)) {
-        /* That prefix has an end, since it is text. */
-        (void)buf_assign_prefix_end(&search->next, SLICE_LITERAL(ACCESS_LEDGER_PREFIX));
-    } else {
-        warn(overlap, reply->rows->key);
+        buf_append(comparison->why, reply->text);
+        comparison->exit_code = kv_exit_code(reply->code);
+        return;
     }
-}
-
-static void search_between(struct import_overlap *overlap, struct slice start, struct slice end) {
-    const uint64_t timeout_us = kv_session_options(overlap->session)->timeout_ms * 1000;
-    struct search search = {overlap, buf_from_slice(start)};
-    for (bool is_first = true; !overlap->is_over && search.next.len > 0; is_first = false) {
-        const struct router_request scan = {.op = ROUTER_SCAN,
-                                            .read_mode = RANGE_READ_LINEARIZABLE,
-                                            .per_range = true,
-                                            .start = slice_from_buf(&search.next),
-                                            .end = end,
-                                            .keys_only = true,
-                                            .row_limit = 1};
-        if (slice_compare(scan.start, end) >= 0) break;
-        if (!is_first && ++overlap->extra_pages > EXTRA_PAGES_MAX) {
-            buf_printf(&overlap->failure, "its span has too many ranges or deleted keys");
-            overlap->is_over = true;
-            break;
-        }
-        library_read(kv_library(overlap->session), &scan, timeout_us / TIMEOUT_DIVISOR, on_page,
-                     &search);
-    }
-    buf_done(&search.next);
-}
-
-static void grow(struct import_overlap *overlap, struct slice least, struct slice greatest) {
-    if (overlap->start.len == 0) {
-        buf_assign(&overlap->start, least);
-        buf_assign(&overlap->end, least);
-    }
-    if (slice_compare(least, slice_from_buf(&overlap->start)) < 0) {
-        search_between(overlap, least, slice_from_buf(&overlap->start));
-        buf_assign(&overlap->start, least);
-    }
-    if (slice_compare(greatest, slice_from_buf(&overlap->end)) < 0) return;
-    struct buf end = buf_from_slice(greatest);
-    buf_append_byte(&end, 0);
-    search_between(overlap, slice_from_buf(&overlap->end), slice_from_buf(&end));
-    buf_done(&overlap->end);
-    overlap->end = end;
-}
-
-void import_overlap_search(struct import_overlap *overlap, const struct library_write *writes,
-                           uint32_t count) {
-    struct slice least = SLICE_EMPTY, greatest = SLICE_EMPTY;
-    for (uint32_t i = 0; i < count && !overlap->is_over; i++) {
-        for (uint32_t op = 0; op < writes[i].command->op_count; op++) {
-            const struct slice key = writes[i].command->ops[op].key;
-            if (is_of_ledger(key)) continue;
-            if (least.len == 0 || slice_compare(key, least) < 0) least = key;
-            if (slice_compare(key, greatest) > 0) greatest = key;
+    ASSERT_CMP(reply->row_count, >, 0);
+    for (uint32_t i = 0; i < reply->row_count && comparison->exit_code == CMD_OK; i++) {
+        const struct txn_op *op = &comparison->ops[comparison->compared++];
+        if (op->kind != TXN_OP_INSERT || reply->rows[i].version == 0) {
+            comparison->ops[comparison->kept++] = *op;
+        } else if (!slice_equal(reply->rows[i].value, op->value)) {
+            import_overlap_explain_stored(comparison->session, op->key, comparison->why);
+            comparison->exit_code = CMD_FAILED;
         }
     }
-    if (least.len > 0) grow(overlap, least, greatest);
 }
 
-void import_overlap_say_if_unsure(const struct import_overlap *overlap) {
-    if (overlap->failure.len == 0) return;
-    common_complain_text("import", "%s: it is not known whether keys were replaced: %.*s",
-                         overlap->name, (int)overlap->failure.len,
-                         (const char *)overlap->failure.data);
-}
-
-void import_overlap_done(struct import_overlap *overlap) {
-    buf_done(&overlap->start);
-    buf_done(&overlap->end);
-    buf_done(&overlap->failure);
+int import_overlap_leave_out(struct kv_session *session, struct txn_command *write,
+                             struct buf *why) {
+    ASSERT(write->op_count > 0 && write->op_count <= LIBRARY_BATCH_ROWS);
+    struct comparison comparison = {session, write->ops, .why = why,
+                                    .exit_code = leave_out_repeats(session, write, why)};
+    struct slice keys[LIBRARY_BATCH_ROWS];
+    for (uint32_t i = 0; i < write->op_count; i++)
+        keys[i] = write->ops[i].key;
+    while (comparison.exit_code == CMD_OK && comparison.compared < write->op_count) {
+        const struct router_request get = {.op = ROUTER_GET,
+                                           .read_mode = RANGE_READ_LINEARIZABLE,
+                                           .per_range = true,
+                                           .key_count = write->op_count - comparison.compared,
+                                           .keys = keys + comparison.compared};
+        library_read(kv_library(session), &get, kv_session_options(session)->timeout_ms * 1000,
+                     on_values, &comparison);
+    }
+    write->op_count = comparison.kept;
+    return comparison.exit_code;
 }

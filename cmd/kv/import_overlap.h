@@ -1,31 +1,23 @@
-/* Warns, once, if the span of an import has keys already.
+/* How an import without --overwrite leaves alone the values that are there.
  *
- * That span reaches from the least to the greatest key that it has written. It grows before each
- * round of writes, and only the new parts are searched, so the import never finds its own rows.
- * Ledgers do not count: the copier writes their rows, and they have checks of their own. Nothing
- * here fails an import. */
+ * Its rows are inserts, so the cluster itself refuses to replace a value, whoever else is writing.
+ * Only a write that is refused so is compared with the stored values. */
 #ifndef FLOTILLA_CMD_KV_IMPORT_OVERLAP_H
 #define FLOTILLA_CMD_KV_IMPORT_OVERLAP_H
 
-#include "clients/c/retry.h"
 #include "cmd/kv/kv.h"
 
-/* Zeroed, but for the first two. */
-struct import_overlap {
-    struct kv_session *session;
-    const char *name; /* of the input */
-
-    bool is_over;          /* nothing more is searched */
-    struct buf start, end; /* of what is searched; both empty: nothing is */
-    uint32_t extra_pages;  /* beyond the first of each search */
-    struct buf failure;    /* why it has given up, or empty */
-};
-
-/* Before these writes are sent. */
-void import_overlap_search(struct import_overlap *overlap, const struct library_write *writes,
-                           uint32_t count);
-/* After an import that has succeeded. One that fails has a better reason to tell. */
-void import_overlap_say_if_unsure(const struct import_overlap *overlap);
-void import_overlap_done(struct import_overlap *overlap);
+/* Turns the puts into inserts, except those of a journal's entries. An entry's key names its
+ * version, so it can only meet another form of itself, as when it returns from an archive. */
+void import_overlap_protect(struct txn_command *write);
+/* Sorts the operations, and takes out each insert whose value is stored already or comes twice.
+ * Returns an exit code, with a sentence in `why`. CMD_FAILED: a key has another value. */
+int import_overlap_leave_out(struct kv_session *session, struct txn_command *write,
+                             struct buf *why);
+/* The sentences for a key that has another value in the cluster, and in the input. */
+void import_overlap_explain_stored(const struct kv_session *session, struct slice key,
+                                   struct buf *why);
+void import_overlap_explain_repeated(const struct kv_session *session, struct slice key,
+                                     struct buf *why);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "cmd/kv/import_overlap.h"
 
 #define STRETCH_BATCHES_MAX 65536U
 #define PIECES_ID_PREFIX "in_pieces_"
@@ -151,10 +152,25 @@ static void fill_from_piece(struct import_batch *batch, const struct piece *piec
     }
 }
 
+static void refuse_piece(struct import *import, const struct piece *piece) {
+    struct import_batch *batch = &import->batches[0];
+    struct buf why = {0};
+    fill_from_piece(batch, piece, 0);
+    import_overlap_explain_repeated(import->session, piece->rows.disputed, &why);
+    import_refuse_batch(import, batch, slice_from_buf(&why));
+    import->next_line = piece->first_line;
+    import_batch_clear(batch);
+    buf_done(&why);
+}
+
 static void write_piece(struct import *import, struct piece *piece) {
     library_piece_sort(&piece->rows);
     /* The next run must find the same batches, so they are only cut at bounds as they are sent. */
     library_piece_cut(&piece->rows, &(struct library_bounds){0});
+    if (piece->rows.disputed.len > 0 && !import->options->overwrite) {
+        refuse_piece(import, piece);
+        return;
+    }
     const size_t rounds = library_piece_rounds(&piece->rows, import->options->stripes);
     for (size_t round = 0; round < rounds; round++) {
         uint32_t count = 0;

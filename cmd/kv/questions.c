@@ -8,7 +8,7 @@
 
 struct question_options {
     struct kv_options kv;
-    char *prefix;
+    struct span_options span;
     uint64_t parts;
     const char *command;
     enum kv_question_kind kind;
@@ -17,7 +17,7 @@ struct question_options {
 #define EXIT_CODES "Exit codes: 0 answered, 2 usage error, 3 timed out, 5 permission denied."
 
 static const struct config_option count_option_table[] = {
-    SPAN_PREFIX(struct question_options),
+    SPAN_OPTIONS(struct question_options),
     KV_AT(struct question_options),
     KV_OPTIONS(struct question_options),
 };
@@ -33,7 +33,7 @@ static const struct config_table count_table = {
 };
 
 static const struct config_option estimate_option_table[] = {
-    SPAN_PREFIX(struct question_options),
+    SPAN_OPTIONS(struct question_options),
     KV_OPTIONS(struct question_options),
 };
 
@@ -48,7 +48,7 @@ static const struct config_table estimate_table = {
 };
 
 static const struct config_option split_keys_option_table[] = {
-    SPAN_PREFIX(struct question_options),
+    SPAN_OPTIONS(struct question_options),
     {"parts", CONFIG_U64, offsetof(struct question_options, parts), "2", "", 1,
      ROUTER_SAMPLE_PARTS_MAX, "number of parts to divide the span into", .flag_only = true},
     KV_OPTIONS(struct question_options),
@@ -148,7 +148,7 @@ static int run(struct kv_session *session, void *target) {
     struct span span = {0};
     const bool is_sound =
         (options->kind == KV_QUESTION_VERSION ||
-         span_choose(session, options->command, options->prefix, &span)) &&
+         span_choose(session, options->command, &options->span, &span)) &&
         (options->kind != KV_QUESTION_COUNT || kv_parse_at(session, &question.at));
     question.start = slice_from_buf(&span.start);
     question.end = slice_from_buf(&span.end);

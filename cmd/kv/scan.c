@@ -8,7 +8,8 @@
 
 struct scan_options {
     struct kv_options kv;
-    char *prefix, *after_key;
+    struct span_options span;
+    char *after_key;
     uint64_t limit;
     bool reverse, keys_only, count_only, per_range;
 };
@@ -16,7 +17,7 @@ struct scan_options {
 #define OPTION(...) OPTION_OF(struct scan_options, __VA_ARGS__)
 
 static const struct config_option scan_option_table[] = {
-    SPAN_PREFIX(struct scan_options),
+    SPAN_OPTIONS(struct scan_options),
     OPTION("after-key", CONFIG_TEXT, after_key, "", "", 0, 0,
            "continue after this key, the last one of an earlier scan"),
     OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX,
@@ -137,7 +138,7 @@ static bool take_after_key(struct scan *scan) {
 
 static int run(struct kv_session *session, void *target) {
     struct scan scan = {.session = session, .options = target};
-    bool sound = span_choose(session, "scan", scan.options->prefix, &scan.span) &&
+    bool sound = span_choose(session, "scan", &scan.options->span, &scan.span) &&
                  take_after_key(&scan) && kv_parse_at(session, &scan.at);
     int exit_code = sound ? read_pages(&scan) : CMD_USAGE;
     span_done(&scan.span);

@@ -4,6 +4,7 @@
  * blocked: its outcome is told, or how to learn it. */
 #include <ctype.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -13,6 +14,7 @@
 #include "cmd/commands.h"
 #include "cmd/kv/consent.h"
 #include "cmd/kv/kv.h"
+#include "cmd/kv/span.h"
 #include "cmd/kv/write_parts.h"
 #include "program/output.h"
 #include "program/signals.h"
@@ -78,7 +80,8 @@ static const struct config_option txn_option_table[] = {
 };
 
 #define STATEMENTS                                                                            \
-    "get KEY..., lock KEY... (get for update), scan [START [END]], scan --prefix PREFIX, "    \
+    "get KEY..., lock KEY... (get for update), scan [START END], scan --prefix PREFIX, "      \
+    "scan --to-last-key START, "                                                              \
     "lock-scan (a scan that keeps writers out), snapshot-get and snapshot-scan (which cause " \
     "no conflict), put KEY VALUE, insert KEY VALUE, delete KEY, add " WRITE_PARTS_ADD ", "    \
     "max KEY N, min KEY N, confirm ID [AMOUNT] and release ID (of a hold), "                  \
@@ -92,9 +95,11 @@ static const struct config_table txn_table = {
         "Runs one transaction, read from standard input with one statement per line: " STATEMENTS
         ". Keys and values are written as for `flotilla write`. Reads print a key, a tab and a "
         "value; a key that has no value is printed alone. If the input ends without commit, the "
-        "transaction is rolled back. Exit codes: 0 committed, or rolled back on request, 1 not "
-        "committed (a conflict, a refusal or no commit), 2 usage error, 3 not committed in time, 4 "
-        "outcome unknown (the message says how to find out), 5 permission denied.",
+        "transaction is rolled back. No statement may follow commit or rollback, and unless the "
+        "input is a terminal, the command exits when that ends. Exit codes: 0 committed, or rolled "
+        "back on request, 1 not committed (a conflict, a refusal, no commit or statements behind "
+        "it), 2 usage error, 3 not committed in time, 4 outcome unknown (the message says how to "
+        "find out), or statements arrived after the commit, 5 permission denied.",
     .examples = "  printf 'get limit\\nadd used 5\\ncommit\\n' | flotilla txn\n"
                 "  flotilla txn --request-id order-4711 --settle\n"
                 "  flotilla txn --request-id-hex 027500ff --settle\n",
@@ -105,6 +110,8 @@ struct shell {
     const struct txn_options *options;
     struct flotilla *db;
     struct flotilla_txn *txn;
+    struct line_reader input;
+    bool has_committed;
     struct buf request_id, scope, anchor; /* the bytes of their flags; empty: none */
     uint64_t savepoints[SAVEPOINTS_MAX];
     uint32_t savepoint_count;
@@ -253,21 +260,31 @@ static const char *leading_flag(const char *text) {
 }
 
 static int scan(struct shell *shell, const char *word, char *text, struct write_parts *parts) {
-    static const char usage[] = "usage: scan [START [END]], or scan --prefix PREFIX; it has no "
-                                "other flags, and a key that looks like one needs quotes";
+    static const char usage[] =
+        "usage: scan [START END], scan --prefix PREFIX, or scan --to-last-key START; it has no "
+        "other flags, and a key that looks like one needs quotes";
     text += strspn(text, " \t");
     const char *flag = leading_flag(text);
-    if (flag && strcmp(flag, "prefix") != 0) return refuse(shell, usage);
-    struct flotilla_interval interval = {.prefix = flag != NULL};
-    if (interval.prefix) text += strlen("--prefix");
+    struct flotilla_interval interval = {.prefix = flag && is(flag, "prefix")};
+    if (flag && !interval.prefix && !is(flag, "to-last-key")) return refuse(shell, usage);
+    if (flag) text += strlen("--") + strlen(flag);
     if (interval.prefix && *text == '=') text++;
     const struct config_list_item item = {.option = "scan", .text = text};
     if (write_parts_parse_keys(&item, shell->options->form, parts, &shell->error) != STATUS_OK)
         return CMD_USAGE;
     const struct txn_command *keys = &parts->command;
-    if (interval.prefix ? keys->op_count != 1 : keys->op_count > 2) return refuse(shell, usage);
+    if (parts->hint) {
+        parts->hint = NULL;
+        return refuse(shell, "a key looks like a tuple or escaped, but as text it covers other "
+                             "keys; give --tuple or --escaped, or put it in quotes");
+    }
+    if (flag ? keys->op_count != 1 : keys->op_count > 2) return refuse(shell, usage);
+    if (keys->op_count == 2 && slice_equal(keys->ops[1].key, SLICE_LITERAL("--to-last-key")))
+        return refuse(shell, usage);
     if (keys->op_count > 0) interval.start = bytes_of(keys->ops[0].key);
     if (keys->op_count > 1) interval.end = bytes_of(keys->ops[1].key);
+    if (!flag && interval.start.len > 0 && interval.end.len == 0)
+        return refuse(shell, SPAN_ADVICE_ON_OPEN_END);
     if (keys->op_count > 0) keep_id_plain(shell, keys->ops[0].key);
     if (interval.prefix && key_form_is_tuple(shell->options->form, keys->ops[0].key)) {
         struct buf end = {0};
@@ -340,12 +357,54 @@ static void interrupt(void *db) {
     flotilla_interrupt(db);
 }
 
+static bool has_line_ready(const struct line_reader *input) {
+    const struct slice ahead = line_reader_ahead(input);
+    struct pollfd readable = {.fd = input->fd, .events = POLLIN};
+    return input->ended || (ahead.len > 0 && memchr(ahead.data, '\n', ahead.len)) ||
+           poll(&readable, 1, 0) > 0;
+}
+
+/* Skips blank lines and comments. Returns the number of the line behind them, or 0 if there is
+ * none. Unless it `waits`, only what has arrived counts. */
+static uint64_t find_further_statement(struct line_reader *input, bool waits) {
+    struct buf ignored = {0}; /* a line that cannot be read counts as a statement */
+    enum status status = STATUS_BUSY;
+    uint64_t found = 0;
+    while (found == 0 && status != STATUS_NOT_FOUND &&
+           ((waits && !signals_pending()) || has_line_ready(input))) {
+        const uint64_t number = input->number + 1;
+        struct slice line;
+        status = line_reader_next(input, &ignored, &line);
+        if (status == STATUS_OK) {
+            line = config_text_trim(line);
+            if (line.len > 0 && line.data[0] != '#') found = number;
+        } else if (status != STATUS_BUSY && status != STATUS_NOT_FOUND) {
+            found = number;
+        }
+    }
+    buf_done(&ignored);
+    return found;
+}
+
+static int refuse_further_statement(const struct shell *shell, uint64_t line) {
+    common_complain_text("txn",
+                         "%s; line %" PRIu64 " and those after it were not run, because they "
+                         "follow its end. Give each transaction its own `flotilla txn`",
+                         shell->has_committed ? "the transaction is committed, so do not repeat it"
+                                              : "the transaction is rolled back",
+                         line);
+    return shell->has_committed ? CMD_UNKNOWN : CMD_FAILED; /* the latter says "not committed" */
+}
+
 /* A signal must not keep the outcome from being told, even if that is only "unknown". */
 static int commit(struct shell *shell) {
+    const uint64_t further = find_further_statement(&shell->input, false);
+    if (further > 0) return refuse_further_statement(shell, further);
     signals_block();
     stop_deadline_on_patience_over(interrupt, shell->db);
     const enum flotilla_code code = flotilla_commit(shell->txn);
     stop_deadline_on_patience_over(NULL, NULL);
+    shell->has_committed = code == FLOTILLA_OK;
     return say_outcome(shell, code);
 }
 
@@ -406,26 +465,16 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
     return code;
 }
 
-/* The end of a transaction does not wait for more input, so only what has arrived can be told. */
-static void warn_of_further_statements(const struct line_reader *reader) {
-    struct slice rest = line_reader_ahead(reader);
-    for (uint64_t number = reader->number + 1; rest.len > 0; number++) {
-        const uint8_t *end = memchr(rest.data, '\n', rest.len);
-        size_t len = end ? (size_t)(end - rest.data) + 1 : rest.len;
-        struct slice line = config_text_trim(slice_make(rest.data, len));
-        if (line.len > 0 && line.data[0] != '#') {
-            common_complain_text("txn",
-                                 "line %" PRIu64 " and those after it were not run: the "
-                                 "transaction ends before them",
-                                 number);
-            return;
-        }
-        rest = slice_make(rest.data + len, rest.len - len);
-    }
+/* The commit has not waited for the end of the input, whose writer may wait for the outcome.
+ * Signals may still be blocked, and one only ends this wait. */
+static int await_end_of_input(struct shell *shell) {
+    const uint64_t further = find_further_statement(&shell->input, !isatty(shell->input.fd));
+    return further > 0 ? refuse_further_statement(shell, further) : CMD_OK;
 }
 
 /* The exit code, or GO_ON if the input has ended before the transaction. */
-static int run_lines(struct shell *shell, struct line_reader *reader) {
+static int run_lines(struct shell *shell) {
+    struct line_reader *reader = &shell->input;
     struct buf text = {0};
     int code = GO_ON;
     while (code == GO_ON && !ferror(stdout)) {
@@ -468,12 +517,12 @@ static int run_transaction(struct shell *shell) {
         .scope = bytes_of(slice_from_buf(&shell->scope)),
         .same_steps = given->same_steps,
         .may_damage_ledgers = given->may_damage_ledgers};
-    struct line_reader reader = {.fd = STDIN_FILENO, .line_bytes_max = LINE_BYTES_MAX};
+    shell->input = (struct line_reader){.fd = STDIN_FILENO, .line_bytes_max = LINE_BYTES_MAX};
     shell->txn = flotilla_begin(shell->db, &options);
-    int code = run_lines(shell, &reader);
-    if (code == CMD_OK) warn_of_further_statements(&reader);
-    line_reader_done(&reader);
+    int code = run_lines(shell);
     flotilla_txn_free(shell->txn);
+    if (code == CMD_OK) code = await_end_of_input(shell);
+    line_reader_done(&shell->input);
     if (code != GO_ON) return code;
     common_complain_text("txn", "rolled back: %s",
                          !ferror(stdout) ? "the input ended without commit"

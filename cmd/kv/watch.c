@@ -159,12 +159,14 @@ static void on_lost(void *ctx, enum rpc_failover_verdict verdict, struct slice w
 
 static bool add_interval(struct watch *watch, const char *what, const char *text, bool prefix) {
     struct buf *start = &watch->bounds[2 * watch->count], *end = start + 1;
-    if (!kv_bytes(watch->session, what, text, start)) return false;
+    const struct key_form form = kv_key_form(&watch->options->kv);
+    if (!(prefix ? key_form_read_prefix : key_form_read)(form, "watch", what, text, start))
+        return false;
     buf_append(end, slice_from_buf(start));
     if (!prefix)
         buf_append_byte(end, 0);
     else
-        key_form_prefix_end(kv_key_form(&watch->options->kv), slice_from_buf(start), end);
+        key_form_prefix_end(form, slice_from_buf(start), end);
     watch->count++;
     return true;
 }

@@ -17,7 +17,8 @@ static const struct config_option write_option_table[] = {
     WRITE_PART(
         "guard",
         "a condition that must hold: 'exists KEY', 'absent KEY', 'equals KEY VALUE', 'version KEY "
-        "N', 'unchanged KEY N' or 'unchanged START END N' (no write since version N)"),
+        "N', 'unchanged KEY N' or 'unchanged START END N' (no write since version N; a tuple as "
+        "KEY covers the keys under it)"),
     WRITE_PARTS_FLAGS(WRITE_PART),
     WRITE_PART("confirm", "'ID [AMOUNT]': confirm a hold with this write, or that much of it"),
     WRITE_PART("release", "'ID': release a hold with this write"),

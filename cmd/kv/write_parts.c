@@ -202,12 +202,31 @@ static uint32_t words_left(const struct reader *in) {
     return count;
 }
 
+static struct slice end_of_tuple(const struct reader *in, struct slice tuple) {
+    struct buf end = {0};
+    key_form_prefix_end(in->form, tuple, &end);
+    const struct slice kept = keep(in, slice_from_buf(&end));
+    buf_done(&end);
+    return kept;
+}
+
 /* "unchanged KEY N" or "unchanged START END N": whether an END stands there is told by the count
- * of words behind the first key. */
+ * of words behind the first key. A tuple alone stands for its prefix. */
 static bool read_unchanged(struct reader *in, struct txn_guard *guard) {
     guard->kind = TXN_GUARD_UNCHANGED;
-    return take_key(in, &guard->key) && (words_left(in) < 2 || take_key(in, &guard->end)) &&
-           take_version(in, &guard->version);
+    skip_blanks(in);
+    const struct slice rest = slice_from_text(in->at);
+    if (*in->at != '"' && key_form_hint(in->form, rest, key_form_word_len(in->form, rest)))
+        return refuse(in, "the key looks like a tuple or escaped, but as text it would guard "
+                          "another key; give --tuple or --escaped, or put it in quotes");
+    if (!take_key(in, &guard->key)) return false;
+    if (words_left(in) >= 2) {
+        if (!take_key(in, &guard->end)) return false;
+        if (guard->end.len == 0) return refuse(in, "an empty END would guard only START");
+    } else if (*rest.data != '"' && key_form_is_tuple(in->form, guard->key)) {
+        guard->end = end_of_tuple(in, guard->key);
+    }
+    return take_version(in, &guard->version);
 }
 
 static bool read_guard(struct reader *in, struct txn_guard *guard) {

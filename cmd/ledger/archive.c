@@ -287,8 +287,9 @@ static int archive_journals(struct kv_session *kv, const struct archive_options 
     struct buf keys = {0};
     struct slice ledger;
     int exit_code = CMD_USAGE;
-    if (!kv_bytes(kv, is_key ? "--key" : "--prefix", is_key ? options->key : options->prefix,
-                  &keys))
+    if (is_key ? !kv_bytes(kv, "--key", options->key, &keys)
+               : !key_form_read_prefix(kv_key_form(kv_session_options(kv)), COMMAND, "--prefix",
+                                       options->prefix, &keys))
         goto out;
     if (ledger_of_key(slice_from_buf(&keys), &ledger)) {
         common_complain_text(

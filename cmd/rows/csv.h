@@ -9,7 +9,8 @@
  * two. */
 
 /* What the user has called the columns. NULL: key or key_hex, and value or value_hex. Names are
- * compared without regard to case. */
+ * compared without regard to case. `key` may list up to JSON_KEY_PARTS_MAX names with commas,
+ * unless a column has all that as its name. */
 struct csv_names {
     const char *key, *value;
     bool whole; /* no column is the value, which is the whole row as a JSON object of strings */
@@ -21,25 +22,26 @@ struct csv_column {
 };
 
 struct csv_columns {
-    struct csv_column key, value;
+    struct csv_column keys[JSON_KEY_PARTS_MAX], value;
+    uint32_t key_count;
     size_t width;      /* the fields from here on must be empty */
     size_t fields_max; /* of a row; where columns are ignored, one more field may hide a shift */
     /* A bit for each column without a name, which must be empty. The first column is exempt: data
      * frames are saved with their row numbers there. */
     uint64_t unnamed;
-    bool drops_some; /* of the columns that have a name */
+    uint64_t unused; /* as in csv_record */
 };
 
 #define CSV_COLUMNS_WITHOUT_HEADER \
-    ((struct csv_columns){.value.index = 1, .width = 2, .fields_max = SIZE_MAX})
+    ((struct csv_columns){.key_count = 1, .value.index = 1, .width = 2, .fields_max = SIZE_MAX})
 
-/* Whether the record names both columns, or for whole rows that of the key. */
+/* Whether the record names the columns of the key and, unless rows are whole, of the value. */
 bool csv_columns_is_header(const struct csv_record *record, struct csv_names names);
 /* Of such a record. INVALID with a sentence: it has a column twice, or one that would be dropped
- * although the user has chosen none. */
+ * although the user has not named that of the value. */
 enum status csv_columns_read(const struct csv_record *header, struct csv_names names,
                              struct buf *error, struct csv_columns *ret_columns) MUST_CHECK;
-/* Replaces what `row` holds by the text of the two fields, unchanged. With `whole_names`
+/* Replaces what `row` holds by the text of those fields, unchanged. With `whole_names`
  * (csv_whole_read_names) the value is the whole row. INVALID with a sentence. */
 enum status csv_columns_take_row(const struct csv_columns *columns, const struct csv_record *record,
                                  struct slice whole_names, struct json_row *row,
@@ -69,12 +71,14 @@ enum status csv_whole_take_row(const struct csv_record *record, struct slice nam
  *                  tab. If its names have spaces around them, so may all fields.
  *
  * Without a header the first row could be one with other names. It is taken as data only if its
- * value is a number, or the user says so. Rows of empty fields are skipped. */
+ * value is a number, or the user says so or names the columns. Rows of empty fields are skipped. */
 
 struct csv_options {
     uint8_t delimiter; /* 0: the first lines show it */
     bool prefers_tab;  /* where they show several */
     bool no_header;
+    const char *columns; /* with `no_header`: their names, separated by commas; may be NULL */
+    enum csv_quoting quoting;
     struct csv_names names;
 };
 
@@ -88,8 +92,7 @@ struct csv_table {
     struct csv_columns columns; /* CSV_IN_ROWS */
     struct buf whole_names;     /* CSV_IN_ROWS, of whole rows: see csv_whole_read_names */
     struct csv_record record;
-    bool drops_unasked; /* columns, although the user has not named the value's; to be told */
-    char notice[80];    /* what was assumed, to be told to the user; or empty */
+    char notice[80]; /* what was assumed, to be told to the user; or empty */
 };
 
 /* Whether the line, with its end, shows by itself that the input is such a table. */

@@ -1,5 +1,7 @@
 #include <strings.h>
 
+#include "base/assert.h"
+#include "base/config/config_text.h"
 #include "base/json.h"
 #include "cmd/kv/kv.h"
 #include "cmd/rows/csv.h"
@@ -7,28 +9,55 @@
 #define NAME_SHOWN_BYTES 40u
 #define UNNAMED_MAX 64u /* the bits of csv_columns.unnamed */
 
-enum role { ROLE_KEY, ROLE_VALUE, ROLE_OTHER };
+/* What a column is for. A role below these is the number of a part of the key. */
+#define ROLE_VALUE JSON_KEY_PARTS_MAX
+#define ROLE_OTHER (ROLE_VALUE + 1)
 
-static bool is_named(struct slice field, const char *name) {
-    return field.len > 0 && field.len == strlen(name) &&
-           strncasecmp((const char *)field.data, name, field.len) == 0;
+struct roles {
+    struct csv_names names;
+    struct slice keys[JSON_KEY_PARTS_MAX];
+    uint32_t key_count;
+};
+
+static bool is_named(struct slice field, struct slice name) {
+    return field.len > 0 && field.len == name.len &&
+           strncasecmp((const char *)field.data, (const char *)name.data, field.len) == 0;
 }
 
-static enum role role_of(struct slice field, struct csv_names names, bool *ret_hex) {
-    bool key_hex = !names.key && is_named(field, "key_hex");
-    bool value_hex = !names.whole && !names.value && is_named(field, "value_hex");
+static struct roles roles_in(const struct csv_record *header, struct csv_names names) {
+    struct slice rest = slice_from_text(names.key ? names.key : "key");
+    struct roles roles = {names, {rest}, 1};
+    if (!memchr(rest.data, ',', rest.len)) return roles;
+    for (size_t i = 0; i < header->count; i++)
+        if (is_named(csv_record_field(header, i), rest)) return roles;
+    for (roles.key_count = 0; rest.len > 0; roles.key_count++) {
+        ASSERT_CMP(roles.key_count, <, JSON_KEY_PARTS_MAX);
+        roles.keys[roles.key_count] = config_text_trim(slice_next_item(&rest));
+    }
+    return roles;
+}
+
+static uint32_t role_of(struct slice field, const struct roles *roles, bool *ret_hex) {
+    const struct csv_names names = roles->names;
+    bool key_hex = !names.key && is_named(field, SLICE_LITERAL("key_hex"));
+    bool value_hex = !names.whole && !names.value && is_named(field, SLICE_LITERAL("value_hex"));
     *ret_hex = key_hex || value_hex;
-    if (key_hex || is_named(field, names.key ? names.key : "key")) return ROLE_KEY;
+    for (uint32_t part = 0; part < roles->key_count; part++)
+        if (key_hex || is_named(field, roles->keys[part])) return part;
     if (names.whole) return ROLE_OTHER;
-    if (value_hex || is_named(field, names.value ? names.value : "value")) return ROLE_VALUE;
+    if (value_hex || is_named(field, slice_from_text(names.value ? names.value : "value")))
+        return ROLE_VALUE;
     return ROLE_OTHER;
 }
 
 bool csv_columns_is_header(const struct csv_record *record, struct csv_names names) {
+    const struct roles roles = roles_in(record, names);
     bool seen[ROLE_OTHER + 1] = {false}, hex;
     for (size_t i = 0; i < record->count; i++)
-        seen[role_of(csv_record_field(record, i), names, &hex)] = true;
-    return seen[ROLE_KEY] && (seen[ROLE_VALUE] || names.whole);
+        seen[role_of(csv_record_field(record, i), &roles, &hex)] = true;
+    for (uint32_t part = 0; part < roles.key_count; part++)
+        if (!seen[part]) return false;
+    return seen[ROLE_VALUE] || names.whole;
 }
 
 static enum status refuse_column(struct slice name, const char *problem, struct buf *error) {
@@ -41,7 +70,8 @@ static enum status refuse_column(struct slice name, const char *problem, struct 
 
 enum status csv_columns_read(const struct csv_record *header, struct csv_names names,
                              struct buf *error, struct csv_columns *ret_columns) {
-    struct csv_columns columns = {0};
+    const struct roles roles = roles_in(header, names);
+    struct csv_columns columns = {.key_count = roles.key_count};
     const bool may_drop = names.key || names.value || names.whole;
     bool seen[ROLE_OTHER + 1] = {false}, hex;
     for (size_t i = 0; i < header->count; i++) {
@@ -50,10 +80,10 @@ enum status csv_columns_read(const struct csv_record *header, struct csv_names n
             columns.unnamed |= UINT64_C(1) << i;
         if (name.len == 0) continue;
         columns.width = i + 1;
-        enum role role = role_of(name, names, &hex);
-        const bool is_dropped = role == ROLE_OTHER && !names.whole && !is_named(name, "version");
-        columns.drops_some |= is_dropped;
-        if (is_dropped && !may_drop)
+        const uint32_t role = role_of(name, &roles, &hex);
+        const bool is_dropped = role == ROLE_OTHER && !names.whole;
+        if (is_dropped && i < UNNAMED_MAX) columns.unused |= UINT64_C(1) << i;
+        if (is_dropped && !names.value && !is_named(name, SLICE_LITERAL("version")))
             return refuse_column(name,
                                  "would be dropped; keep it with --whole-rows, or choose the "
                                  "others with --key-column and --value-column",
@@ -61,7 +91,7 @@ enum status csv_columns_read(const struct csv_record *header, struct csv_names n
         if (role == ROLE_OTHER) continue;
         if (seen[role]) return refuse_column(name, "appears twice; remove one", error);
         seen[role] = true;
-        *(role == ROLE_KEY ? &columns.key : &columns.value) = (struct csv_column){i, hex};
+        *(role == ROLE_VALUE ? &columns.value : &columns.keys[role]) = (struct csv_column){i, hex};
     }
     columns.fields_max = columns.width > 2 ? header->count : SIZE_MAX;
     *ret_columns = columns;
@@ -119,13 +149,24 @@ static enum status take_field(const struct csv_record *record, struct csv_column
     return STATUS_INVALID;
 }
 
+/* The row's value serves as room for each part. */
+static enum status take_key(const struct csv_columns *columns, const struct csv_record *record,
+                            struct json_row *row, struct buf *error) {
+    for (uint32_t i = 0; i < columns->key_count; i++) {
+        const struct csv_column column = columns->keys[i];
+        if (take_field(record, column, &row->value, error) != STATUS_OK) return STATUS_INVALID;
+        json_row_set_key_part(row, i, slice_from_buf(&row->value),
+                              column.hex ? JSON_KEY_BYTES : JSON_KEY_TEXT);
+    }
+    return STATUS_OK;
+}
+
 enum status csv_columns_take_row(const struct csv_columns *columns, const struct csv_record *record,
                                  struct slice whole_names, struct json_row *row,
                                  struct buf *error) {
-    row->key_type = columns->key.hex ? JSON_KEY_BYTES : JSON_KEY_TEXT;
     enum status status = check_width(columns, record, error);
     if (status == STATUS_OK) status = check_unnamed(columns, record, error);
-    if (status == STATUS_OK) status = take_field(record, columns->key, &row->key, error);
+    if (status == STATUS_OK) status = take_key(columns, record, row, error);
     if (status == STATUS_OK)
         status = whole_names.len > 0 ? csv_whole_take_row(record, whole_names, &row->value, error)
                                      : take_field(record, columns->value, &row->value, error);

@@ -18,9 +18,17 @@ static struct csv_header_search search_of(struct csv_options *options) {
                                       .ctx = options};
 }
 
+/* An empty record for a line above the rows, where quotes are no reason to stop. */
+static struct csv_record record_of_layout(const struct csv_options *options) {
+    const bool is_off = options->quoting == CSV_QUOTING_OFF;
+    return (struct csv_record){.padded = true,
+                               .quoting = is_off ? CSV_QUOTING_OFF : CSV_QUOTING_ON};
+}
+
 /* Whether the line is a header with some delimiter. `header` then holds it; free it in any case. */
 static bool find_header(struct csv_options options, struct slice line, struct csv_record *header) {
     struct csv_header_search search = search_of(&options);
+    *header = record_of_layout(&options);
     return csv_header_search_take(&search, line, header);
 }
 
@@ -54,7 +62,7 @@ static bool is_number(struct slice text) {
 static bool could_be_row(const struct csv_options *options, const struct csv_record *header,
                          struct slice line) {
     const bool has_names = options->names.key || options->names.value || options->names.whole;
-    struct csv_record record = {.padded = true};
+    struct csv_record record = record_of_layout(options);
     struct buf ignored = {0};
     bool could = false;
     for (const char *next = CSV_USUAL_DELIMITERS; *next && !could; next++) {
@@ -77,11 +85,12 @@ static uint32_t find_header_line(struct csv_options *options, struct slice start
                                  struct csv_record *header) {
     struct csv_header_search search = search_of(options);
     bool in_quotes = false, is_found = false;
+    *header = record_of_layout(options);
     while (!is_found && !csv_header_search_is_over(&search)) {
         const struct slice line = line_take_whole(&start);
         if (line.len == 0 || line_without_mark(line).len < line.len) break;
         is_found = csv_header_search_take(&search, line, header) && !in_quotes;
-        for (size_t i = 0; i < line.len; i++)
+        for (size_t i = 0; i < line.len && options->quoting != CSV_QUOTING_OFF; i++)
             in_quotes ^= line.data[i] == '"';
     }
     options->delimiter = search.delimiter;
@@ -136,8 +145,9 @@ static size_t count_header_columns(struct csv_options options, struct slice star
 bool csv_table_lacks_values(struct csv_options options, struct slice start) {
     struct csv_options barred = options;
     if (!barred.delimiter) barred.delimiter = '|';
-    if (!options.names.key || options.names.value || header_line_of(options, start) > 0 ||
-        header_line_of(barred, start) > 0 || reaches_rows(options, start))
+    if (options.no_header || !options.names.key || options.names.value ||
+        header_line_of(options, start) > 0 || header_line_of(barred, start) > 0 ||
+        reaches_rows(options, start))
         return false;
     options.names.whole = barred.names.whole = true;
     return count_header_columns(options, start) > 1 || count_header_columns(barred, start) > 1;
@@ -177,24 +187,53 @@ static enum status take_whole_names(struct csv_table *table, const struct csv_re
     return STATUS_INVALID;
 }
 
+static enum status take_columns(struct csv_table *table, const struct csv_record *header,
+                                struct buf *error) {
+    const struct csv_names names = table->options.names;
+    enum status status = names.whole ? take_whole_names(table, header, error) : STATUS_OK;
+    if (status == STATUS_OK) status = csv_columns_read(header, names, error, &table->columns);
+    if (status != STATUS_OK) return status;
+    table->stage = CSV_IN_ROWS;
+    table->record.unused = table->columns.unused;
+    return STATUS_OK;
+}
+
+static void set_dialect(struct csv_table *table, uint8_t delimiter, bool has_quoted_header) {
+    table->record.delimiter = delimiter;
+    table->record.quoting =
+        csv_settle_quoting(table->options.quoting, delimiter, has_quoted_header);
+}
+
 /* NOT_FOUND: the line is no header. */
 static enum status take_header(struct csv_table *table, struct slice line, struct buf *error) {
-    struct csv_record header = {0};
+    struct csv_record header;
+    const bool has_title = table->stage == CSV_BELOW_TITLE;
     enum status status = STATUS_NOT_FOUND;
-    const struct csv_names names = table->options.names;
-    if (find_header(table->options, line, &header))
-        status = names.whole ? take_whole_names(table, &header, error) : STATUS_OK;
-    if (status == STATUS_OK) status = csv_columns_read(&header, names, error, &table->columns);
+    if (find_header(table->options, line, &header)) status = take_columns(table, &header, error);
     if (status == STATUS_OK) {
-        if (table->stage == CSV_BELOW_TITLE)
+        if (has_title)
             snprintf(table->notice, sizeof(table->notice),
                      "the title above the header is skipped (%u line%s)", table->skipped_lines,
                      table->skipped_lines == 1 ? "" : "s");
-        table->drops_unasked = table->columns.drops_some && !names.value;
-        table->stage = CSV_IN_ROWS;
-        table->record.delimiter = header.delimiter;
+        set_dialect(table, header.delimiter, header.had_quotes);
         table->record.padded = header.had_padding;
     }
+    csv_record_done(&header);
+    return status;
+}
+
+/* The user's names stand in for a header. */
+static enum status take_given_columns(struct csv_table *table, struct buf *error) {
+    struct csv_names *names = &table->options.names;
+    struct csv_record header = {.delimiter = ',', .padded = true, .quoting = CSV_QUOTING_OFF};
+    enum status status = csv_record_feed(&header, slice_from_text(table->options.columns), error);
+    if (names->key && !names->value && !csv_columns_is_header(&header, *names)) names->whole = true;
+    if (status == STATUS_OK && !csv_columns_is_header(&header, *names)) {
+        buf_printf(error, "--columns lacks the key or the value; choose among its names with "
+                          "--key-column, and perhaps --value-column");
+        status = STATUS_INVALID;
+    }
+    if (status == STATUS_OK) status = take_columns(table, &header, error);
     csv_record_done(&header);
     return status;
 }
@@ -206,7 +245,7 @@ static enum status choose_delimiter(struct csv_table *table, struct slice line, 
     bool in_quotes = false, is_given = found != 0;
     for (size_t i = 0; i < line.len && !is_given; i++) {
         uint8_t byte = line.data[i];
-        if (byte == '"') in_quotes = !in_quotes;
+        if (byte == '"' && table->options.quoting != CSV_QUOTING_OFF) in_quotes = !in_quotes;
         if (in_quotes || byte == 0 || byte == found || !strchr(CSV_USUAL_DELIMITERS, byte))
             continue;
         if (found) {
@@ -216,7 +255,7 @@ static enum status choose_delimiter(struct csv_table *table, struct slice line, 
         }
         found = byte;
     }
-    table->record.delimiter = found ? found : ',';
+    set_dialect(table, found ? found : ',', false);
     return STATUS_OK;
 }
 
@@ -237,8 +276,9 @@ static enum status refuse_missing_header(const struct csv_table *table, struct b
                    "to store whole rows, or with --value-column to store one column. Otherwise "
                    "give --no-header if this line is a row",
                    key, names->value ? names->value : "value");
-    buf_printf(error, ", name the separator with --delimiter, or give the header's line as "
-                      "--from-line if this is a title");
+    buf_printf(error, ", name the columns of a table without a header with --columns, name the "
+                      "separator with --delimiter, or give the header's line as --from-line if "
+                      "this is a title");
     return STATUS_INVALID;
 }
 
@@ -276,15 +316,22 @@ static enum status take_layout(struct csv_table *table, struct slice line, bool 
     }
     enum status status = take_header(table, line, error);
     if (status != STATUS_NOT_FOUND) return status;
-    return choose_delimiter(table, line, error) == STATUS_OK ? STATUS_NOT_FOUND : STATUS_INVALID;
+    status = choose_delimiter(table, line, error);
+    if (status == STATUS_OK && table->options.columns) status = take_given_columns(table, error);
+    return status == STATUS_OK ? STATUS_NOT_FOUND : status;
 }
 
 /* A whole row may well have its column's name as its key, such as the country ID. */
 static enum status check_is_no_header(const struct csv_table *table, struct buf *error) {
     const struct csv_record *record = &table->record;
     const struct slice names = slice_from_buf(&table->whole_names);
-    if (table->options.no_header || !csv_columns_is_header(record, table->options.names))
-        return STATUS_OK;
+    if (table->options.no_header && !table->options.columns) return STATUS_OK;
+    if (!csv_columns_is_header(record, table->options.names)) return STATUS_OK;
+    if (table->options.columns &&
+        (!table->options.names.whole || csv_whole_is_header(record, names))) {
+        buf_printf(error, "it is a header; leave out --columns, or skip it with --from-line");
+        return STATUS_INVALID;
+    }
     if (!table->options.names.whole || csv_whole_is_header(record, names))
         buf_printf(error, "it repeats the header; remove it, import it as JSON if it is a row, or "
                           "give this line as --from-line if all above is a title");

@@ -1,4 +1,4 @@
-/* The first and the last line of what `flotilla export --to` writes around its rows (json_row.h):
+/* The first and the last line of what `flotilla export` writes around its rows (json_row.h):
  *
  *   {"flotilla_export":1}
  *   {"flotilla_export_end":1,"rows":2,"checksum":"5f1d0c9e8a7b6c4d","as_of":"467139245670400000"}

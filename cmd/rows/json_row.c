@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 
+#include "base/assert.h"
 #include "base/config/config_text.h"
 #include "base/json.h"
 #include "cmd/kv/kv.h"
@@ -172,7 +173,30 @@ static enum status check_size(const char *name, size_t len, size_t bytes_min, si
     return STATUS_INVALID;
 }
 
+void json_row_set_key_part(struct json_row *row, uint32_t index, struct slice bytes,
+                           enum json_key_type type) {
+    ASSERT_CMP(index, <, JSON_KEY_PARTS_MAX);
+    if (index == 0) {
+        buf_clear(&row->key);
+    } else {
+        row->leading[index - 1] = (struct json_key_part){(uint32_t)row->key.len, row->key_type};
+        buf_append_byte(&row->key, JSON_KEY_SEPARATOR);
+    }
+    buf_append(&row->key, bytes);
+    row->leading_count = index;
+    row->key_type = type;
+}
+
+static bool has_empty_key_part(const struct json_row *row) {
+    size_t start = 0;
+    for (uint32_t i = 0; i < row->leading_count; start = row->leading[i++].end + 1)
+        if (row->leading[i].end == start) return true;
+    return row->leading_count > 0 && row->key.len == start;
+}
+
 enum status json_row_check(const struct json_row *row, struct buf *error) {
+    if (has_empty_key_part(row))
+        return refuse(error, "a column of the key is empty; fill it, or remove the row");
     enum status status = check_size("key", row->key.len, 1, TXN_KEY_BYTES_MAX, error);
     if (status != STATUS_OK) return status;
     status = check_size("value", row->value.len, 0, TXN_VALUE_BYTES_MAX, error);
@@ -204,6 +228,7 @@ enum status json_row_parse(struct slice line, struct json_row *row, struct buf *
     cJSON_Delete(object);
     if (status != STATUS_OK) return status;
     row->key_type = key.type;
+    row->leading_count = 0;
     if (key.found && value.found) return json_row_check(row, error);
     buf_printf(error, "it has no \"%s\"; " EXPECTED, key.found ? value.name : key.name);
     return STATUS_INVALID;
@@ -253,6 +278,26 @@ static enum status take_key(struct slice line, const cJSON *object, const char *
     return STATUS_INVALID;
 }
 
+static enum status take_keys(struct slice line, const cJSON *object, const char *names,
+                             struct json_row *row, struct buf *error) {
+    row->leading_count = 0;
+    if (!strchr(names, ',') || cJSON_GetObjectItemCaseSensitive(object, names))
+        return take_key(line, object, names, row, error);
+    struct json_row part = {0};
+    struct buf name = {0};
+    enum status status = STATUS_OK;
+    struct slice rest = slice_from_text(names);
+    for (uint32_t i = 0; status == STATUS_OK && rest.len > 0; i++) {
+        buf_assign(&name, config_text_trim(slice_next_item(&rest)));
+        status = take_key(line, object, buf_text(&name), &part, error);
+        if (status == STATUS_OK)
+            json_row_set_key_part(row, i, slice_from_buf(&part.key), part.key_type);
+    }
+    buf_done(&name);
+    json_row_done(&part);
+    return status;
+}
+
 static enum status take_value(struct slice line, const cJSON *object, const char *name,
                               struct json_row *row, struct buf *error) {
     struct found_field value = {0};
@@ -268,7 +313,7 @@ enum status json_row_parse_document(struct slice line, struct json_fields fields
     enum status status = parse_object(line, true, error, &object);
     if (status != STATUS_OK) return status;
     row->version = 0;
-    status = take_key(line, object, fields.key ? fields.key : "key", row, error);
+    status = take_keys(line, object, fields.key ? fields.key : "key", row, error);
     if (!fields.value)
         buf_assign(&row->value, config_text_trim(line));
     else if (status == STATUS_OK)

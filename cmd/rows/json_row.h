@@ -20,10 +20,21 @@
 /* How the input gave a key. An integer and a UUID are held as their text. */
 enum json_key_type { JSON_KEY_TEXT, JSON_KEY_BYTES, JSON_KEY_INTEGER, JSON_KEY_UUID };
 
+#define JSON_KEY_PARTS_MAX 8U
+#define JSON_KEY_SEPARATOR '/'
+
+struct json_key_part {
+    uint32_t end; /* in the key */
+    enum json_key_type type;
+};
+
 struct json_row {
     struct buf key, value;
-    enum json_key_type key_type;
-    uint64_t version; /* 0: the line states none */
+    /* A key of several columns has their texts, with a separator behind each but the last. */
+    uint32_t leading_count;
+    struct json_key_part leading[JSON_KEY_PARTS_MAX - 1];
+    enum json_key_type key_type; /* of the last or only part */
+    uint64_t version;            /* 0: the line states none */
 };
 
 /* With the line's end. `hex`: text is written in hexadecimal, too. */
@@ -34,7 +45,9 @@ void json_row_append_with_version(struct buf *out, struct slice key, struct slic
  * the limits of a key and a value; a "version" that is none is ignored. NOT_FOUND:
  * the line is blank. INVALID with a sentence. */
 enum status json_row_parse(struct slice line, struct json_row *row, struct buf *error) MUST_CHECK;
-/* Top-level members of a document. NULL: the key is "key", and the value is the whole document. */
+/* Top-level members of a document. NULL: the key is "key", and the value is the whole document.
+ * `key` may list up to JSON_KEY_PARTS_MAX names with commas, unless a member has all that as its
+ * name. */
 struct json_fields {
     const char *key, *value;
 };
@@ -45,6 +58,9 @@ enum status json_row_parse_document(struct slice line, struct json_fields fields
 /* For other kinds of line. The caller frees the object. Errors as json_row_parse. */
 enum status json_row_parse_object(struct slice line, struct buf *error,
                                   cJSON **ret_object) MUST_CHECK;
+/* Appends part number `index` to the key. The first replaces it. */
+void json_row_set_key_part(struct json_row *row, uint32_t index, struct slice bytes,
+                           enum json_key_type type);
 /* INVALID with a sentence: the key or the value is beyond its limits. */
 enum status json_row_check(const struct json_row *row, struct buf *error) MUST_CHECK;
 void json_row_done(struct json_row *row);

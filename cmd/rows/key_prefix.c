@@ -26,14 +26,27 @@ static void parse_uuid(struct slice text, struct buf *bytes) {
     }
 }
 
-/* It borrows from the row or from `storage`. */
-static struct flotilla_element element_of(const struct json_row *row, struct buf *storage) {
-    const struct slice key = slice_from_buf(&row->key);
-    if (row->key_type == JSON_KEY_TEXT)
+struct part {
+    struct slice bytes;
+    enum json_key_type type;
+};
+
+static struct part part_of(const struct json_row *row, uint32_t index) {
+    const size_t start = index > 0 ? row->leading[index - 1].end + 1 : 0;
+    const bool is_last = index == row->leading_count;
+    const size_t end = is_last ? row->key.len : row->leading[index].end;
+    return (struct part){slice_make(row->key.data + start, end - start),
+                         is_last ? row->key_type : row->leading[index].type};
+}
+
+/* It borrows from the part or from `storage`. */
+static struct flotilla_element element_of(struct part part, struct buf *storage) {
+    const struct slice key = part.bytes;
+    if (part.type == JSON_KEY_TEXT)
         return (struct flotilla_element){FLOTILLA_ELEMENT_TEXT, {key.data, key.len}};
-    if (row->key_type == JSON_KEY_BYTES)
+    if (part.type == JSON_KEY_BYTES)
         return (struct flotilla_element){FLOTILLA_ELEMENT_BYTES, {key.data, key.len}};
-    if (row->key_type == JSON_KEY_UUID) {
+    if (part.type == JSON_KEY_UUID) {
         parse_uuid(key, storage);
         return (struct flotilla_element){FLOTILLA_ELEMENT_UUID, {storage->data, storage->len}};
     }
@@ -45,16 +58,34 @@ static struct flotilla_element element_of(const struct json_row *row, struct buf
 }
 
 static enum status pack_key(struct json_row *row, struct buf *error) {
-    struct buf storage = {0};
-    const struct flotilla_element element = element_of(row, &storage);
-    struct flotilla_tuple *tuple = flotilla_tuple_pack(&element, 1);
-    buf_done(&storage);
+    struct buf storage[JSON_KEY_PARTS_MAX] = {0};
+    struct flotilla_element elements[JSON_KEY_PARTS_MAX];
+    const uint32_t count = row->leading_count + 1;
+    for (uint32_t i = 0; i < count; i++)
+        elements[i] = element_of(part_of(row, i), &storage[i]);
+    struct flotilla_tuple *tuple = flotilla_tuple_pack(elements, count);
+    for (uint32_t i = 0; i < count; i++)
+        buf_done(&storage[i]);
     if (!tuple) {
         buf_printf(error, "the key is too large a number for a tuple; put it in quotes");
         return STATUS_INVALID;
     }
     buf_assign(&row->key, slice_make(tuple->key.data, tuple->key.len));
     flotilla_tuple_free(tuple);
+    return STATUS_OK;
+}
+
+/* "a/b" and "c" would get the key of "a" and "b/c". */
+static enum status check_separators(const struct json_row *row, struct buf *error) {
+    for (uint32_t i = 0; i < row->leading_count; i++) {
+        const struct slice bytes = part_of(row, i).bytes;
+        if (!memchr(bytes.data, JSON_KEY_SEPARATOR, bytes.len)) continue;
+        buf_printf(error,
+                   "part %u of the key has a %c, which also separates the parts, so two rows could "
+                   "get one key; give --tuple, or name that column last",
+                   i + 1, JSON_KEY_SEPARATOR);
+        return STATUS_INVALID;
+    }
     return STATUS_OK;
 }
 
@@ -66,7 +97,8 @@ static bool is_packed(const struct json_row *row) {
 enum status key_prefix_apply(const struct key_prefix *prefix, struct json_row *row,
                              struct buf *error) {
     const bool packs = prefix->is_tuple && !(prefix->keeps_tuples && is_packed(row));
-    if (packs && pack_key(row, error) != STATUS_OK) return STATUS_INVALID;
+    if ((packs ? pack_key(row, error) : check_separators(row, error)) != STATUS_OK)
+        return STATUS_INVALID;
     struct buf *key = &row->key;
     const size_t len = prefix->bytes.len;
     if (len + key->len > TXN_KEY_BYTES_MAX) {

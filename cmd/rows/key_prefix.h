@@ -6,7 +6,7 @@
 
 struct key_prefix {
     struct slice bytes;
-    bool is_tuple;     /* then a row's key becomes the next element, of the type that it had */
+    bool is_tuple; /* then each part of a row's key becomes an element, of the type that it had */
     bool keeps_tuples; /* but a key that is a tuple already brings its own elements */
 };
 

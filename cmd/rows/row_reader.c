@@ -210,10 +210,7 @@ static enum status take_table(struct row_reader *reader, struct buf *error) {
                                  "table as CSV (psql has --csv), or keep only its header and rows");
     }
     size_t error_len = error->len;
-    const bool was_in_rows = reader->table.stage == CSV_IN_ROWS;
     enum status status = csv_table_take(&reader->table, reader->lines.raw, &reader->row, error);
-    if (status == STATUS_NOT_FOUND && !was_in_rows && reader->table.stage == CSV_IN_ROWS)
-        reader->header_line = reader->lines.number;
     if (status != STATUS_INVALID || !is_skipped(reader) || reader->table.stage != CSV_IN_ROWS)
         return status;
     error->len = error_len;

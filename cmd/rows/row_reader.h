@@ -46,9 +46,8 @@ struct row_reader {
     /* What row_reader_next has found. */
     bool has_row;
     struct json_row row;
-    uint64_t first_line;  /* of that row, or of what is wrong */
-    uint64_t next_line;   /* all before it is dealt with; a row that is half read begins here */
-    uint64_t header_line; /* of a table; 0: there is none so far */
+    uint64_t first_line; /* of that row, or of what is wrong */
+    uint64_t next_line;  /* all before it is dealt with; a row that is half read begins here */
 
     struct row_reader_options options;
     enum row_state state;

@@ -215,9 +215,13 @@ static enum status find_table(struct import_reader *reader, struct slice line, s
     for (struct slice rest = columns ? slice_from_text(columns) : SLICE_EMPTY; rest.len > 0;)
         add_name(reader, slice_next_item(&rest));
     if (columns && !find_columns(reader, error)) return STATUS_INVALID;
-    while (status == STATUS_OK && !csv_header_search_take(&search, line, &reader->record))
+    struct csv_record *record = &reader->record;
+    if (reader->options.quoting == CSV_QUOTING_OFF) record->quoting = CSV_QUOTING_OFF;
+    while (status == STATUS_OK && !csv_header_search_take(&search, line, record))
         status = csv_header_search_is_over(&search) ? STATUS_NOT_FOUND
                                                     : next_filled_line(reader, error, &line);
+    record->quoting = csv_settle_quoting(reader->options.quoting, record->delimiter,
+                                         !columns && record->had_quotes);
     if (status == STATUS_OK && !columns) {
         reader->header_line = reader->lines.number;
         reader->title_lines = search.taken_lines - 1;

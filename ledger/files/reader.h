@@ -27,6 +27,7 @@ struct import_reader_options {
     struct import_names names;
     uint8_t delimiter;   /* 0: the header shows it */
     const char *columns; /* names with commas, in place of a header; NULL: the file has one */
+    enum csv_quoting quoting;
     size_t skipped_count;
     const uint64_t *skipped_lines; /* they are remarks, whatever they hold */
     size_t selector_count;

@@ -130,6 +130,27 @@ Test(key_form, nothing_is_guessed) {
     expect_problem(TUPLE, large, "100 deep");
 }
 
+static bool takes_prefix(struct key_form form, const char *text) {
+    struct buf prefix = {0}, error = {0};
+    const bool is_taken = key_form_take_prefix(form, "--prefix", text, &prefix, &error);
+    cr_expect(is_taken || strstr(buf_text(&error), "--escaped"), "%s", buf_text(&error));
+    buf_done(&prefix);
+    buf_done(&error);
+    return is_taken;
+}
+
+Test(key_form, a_prefix_that_lacks_its_flag_is_refused) {
+    const char *const doubtful[] = {"(\"a\", 17)", " (\"a\")",  "[\"a\", 17]",
+                                    "('a', 17)",   "(\"a\", 1", "a\\x00"};
+    const char *const plain[] = {"", "a/", "(draft) 1", "[draft]", "f(1)", "C:\\xyz"};
+    for (size_t i = 0; i < sizeof(doubtful) / sizeof(doubtful[0]); i++) {
+        cr_expect_not(takes_prefix((struct key_form){0}, doubtful[i]), "%s", doubtful[i]);
+        cr_expect(takes_prefix((struct key_form){.escaped = true}, doubtful[i]), "%s", doubtful[i]);
+    }
+    for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++)
+        cr_expect(takes_prefix((struct key_form){0}, plain[i]), "%s", plain[i]);
+}
+
 Test(key_form, a_tuple_is_one_word_of_a_write) {
     char add[] = "(\"a b\", 1) +5 min 0";
     char guard[] = "unchanged (\"a\", 1) (\"a\", 1) + b\"\\xff\" 7";

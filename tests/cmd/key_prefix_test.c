@@ -41,3 +41,20 @@ Test(key_prefix, makes_a_key_the_next_element_of_a_tuple) {
     memset(huge, '9', sizeof(huge) - 1);
     gives(&tuple, huge, SLICE_EMPTY);
 }
+
+Test(key_prefix, keeps_the_parts_of_a_key_apart) {
+    const struct slice line = SLICE_LITERAL("{\"shop\":\"a/b\",\"day\":1}");
+    const struct json_fields slash_first = {.key = "shop,day"}, slash_last = {.key = "day,shop"};
+    const struct key_prefix none = {0};
+    struct json_row row = {0};
+    struct buf error = {0};
+    cr_assert_eq(json_row_parse_document(line, slash_first, &row, &error), STATUS_OK);
+    cr_expect_eq(key_prefix_apply(&none, &row, &error), STATUS_INVALID);
+    cr_expect_eq(key_prefix_apply(&tuple, &row, &error), STATUS_OK);
+    cr_expect(slice_equal(slice_from_buf(&row.key), SLICE_LITERAL("\2t\0\2a/b\0\x15\1")));
+    cr_assert_eq(json_row_parse_document(line, slash_last, &row, &error), STATUS_OK);
+    cr_expect_eq(key_prefix_apply(&none, &row, &error), STATUS_OK);
+    cr_expect(slice_equal(slice_from_buf(&row.key), SLICE_LITERAL("1/a/b")));
+    json_row_done(&row);
+    buf_done(&error);
+}

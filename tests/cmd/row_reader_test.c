@@ -140,6 +140,58 @@ Test(row_reader, refuses_a_table_that_it_would_have_to_guess_at) {
     refuses(&any, "key,value\na,1\nkey,value\n", "a=1|line 3:", "repeats the header");
 }
 
+#define TITLES "id\ttitle\tnote\n"
+
+Test(row_reader, stops_where_quoting_would_change_a_table_of_tabs_or_bars) {
+    struct row_reader_options options = {
+        .format = ROW_FORMAT_TABLE,
+        .csv = {.quoting = CSV_QUOTING_UNKNOWN, .names = {"id", "title"}}};
+    const char *inches = TITLES "1\t\"All\t\n2\tTides\t\n3\t12\"\t\n";
+    refuses(&options, inches, "line 2:", "--quoting off");
+    refuses(&options, TITLES "1\ta\t\n2\t\"Ahoy\"\t\n", "1=a|line 3:", "--quoting on");
+    refuses(&options, TITLES "1\ta\t\"x\n2\tb\ty\"\n", "line 2:", "field 3");
+    refuses(&options, TITLES "1\ta\t\"x\ty\"\n", "line 2:", "--quoting");
+    refuses(&options, "id|title\n1|\"Ahoy\"\n", "line 2:", "--quoting");
+    reads(&options, TITLES "1\t12\" Single\t\"unused\"\n", "1=12\" Single|");
+    reads(&options, "\"id\"\t\"title\"\n1\t\"a\tb\"\n", "1=a\tb|");
+    reads(&options, "id;title\n1;\"a;b\"\n", "1=a;b|");
+    options.csv.quoting = CSV_QUOTING_OFF;
+    reads(&options, inches, "1=\"All|2=Tides|3=12\"|");
+    reads(&options, "\"Best of\nid,title\n1,\"a\n", "1=\"a|");
+    options.csv.quoting = CSV_QUOTING_ON;
+    reads(&options, TITLES "1\t\"Ahoy\"\t\n", "1=Ahoy|");
+}
+
+Test(row_reader, takes_the_names_of_a_table_without_a_header) {
+    struct row_reader_options options = {
+        .format = ROW_FORMAT_LIKELY_TABLE,
+        .csv = {.no_header = true, .columns = "id, town,zip", .names.key = "id"}};
+    reads(&options, MARK "\r\n1\tGraz\t8010\r\n",
+          "1={\"id\":\"1\",\"town\":\"Graz\",\"zip\":\"8010\"}|");
+    refuses(&options, "id,town,zip\n", "line 1:", "leave out --columns");
+    options.csv.names.value = "zip";
+    reads(&options, "1;Graz;8010\n2;Linz;\n", "1=8010|2=|");
+    refuses(&options, "1,Graz\n", "line 1:", "2 fields instead of 3");
+    refuses(&options, "1,Graz,80,10\n", "line 1:", "4 fields instead of 3");
+    options.from_line = 2;
+    reads(&options, "id,town,zip\n1,Graz,8010\n", "1=8010|");
+    options.csv.names.key = "code";
+    refuses(&options, "1,Graz,8010\n2,Linz,4020\n", "line 1:", "--columns lacks");
+}
+
+Test(row_reader, joins_the_columns_of_a_key) {
+    const struct row_reader_options options = {.format = ROW_FORMAT_LIKELY_TABLE,
+                                               .csv.names = {"shop, day", "sum"}};
+    reads(&options, "Day,Sum,Shop\n17,5,a\n1,6,b\n", "a/17=5|b/1=6|");
+    reads(&options, "{\"day\":17,\"sum\":5,\"shop\":\"a\"}\n", "a/17=5|");
+    reads(&options, "\"shop, day\",day,sum\na,17,5\n", "a=5|");
+    reads(&options, "{\"shop, day\":\"a\",\"sum\":5}\n", "a=5|");
+    refuses(&options, "shop,day,sum\nTotal,,11\n", "line 2:", "is empty");
+    refuses(&options, "shop,day,sum\n,1,11\n", "line 2:", "is empty");
+    refuses(&options, "shop,sum\na,5\n", "line 1:", "not a header");
+    refuses(&options, "{\"shop\":\"a\",\"sum\":5}\n", "line 1:", "no \"day\"");
+}
+
 Test(row_reader, tells_binary_files_from_text_in_another_encoding) {
     refuses(&any, "\177ELF\2\1\1\xd0#\n", "line 1:", "not text");
     refuses(&table, "\x9c\n\3\x1b,\xf1\x10", "line 1:", "not text");
@@ -276,6 +328,35 @@ Test(row_reader, any_text_survives_any_dialect) {
         for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
             buf_done(all[i]);
     }
+}
+
+Test(row_reader, unknown_quoting_gives_rows_only_if_both_readings_agree) {
+    static const char *const fields[] = {"a", "7", "a\"", "\"a\"", "\"a", "\"\"", "\"a\"b", "b b"};
+    unsigned accepted = 0;
+    for (uint64_t seed = 0; seed < 1000; seed++) {
+        struct prng prng;
+        struct buf input = buf_from_slice(SLICE_LITERAL(TITLES));
+        struct buf got[CSV_QUOTING_UNKNOWN + 1] = {0};
+        bool ended_well[CSV_QUOTING_UNKNOWN + 1];
+        prng_init(&prng, seed);
+        for (unsigned i = 1; i <= 6; i++)
+            buf_printf(&input, "%s%c", fields[prng_below(&prng, 8)], i % 3 ? '\t' : '\n');
+        for (enum csv_quoting each = CSV_QUOTING_ON; each <= CSV_QUOTING_UNKNOWN; each++) {
+            const struct row_reader_options options = {
+                .format = ROW_FORMAT_TABLE, .csv = {.quoting = each, .names = {"id", "title"}}};
+            ended_well[each] = read_all(slice_from_buf(&input), &options, &got[each]);
+        }
+        const struct slice on = slice_from_buf(&got[CSV_QUOTING_ON]);
+        const bool agree = slice_equal(on, slice_from_buf(&got[CSV_QUOTING_OFF]));
+        cr_assert(ended_well[CSV_QUOTING_OFF], "seed %" PRIu64, seed);
+        cr_assert_eq(ended_well[CSV_QUOTING_UNKNOWN], agree, "seed %" PRIu64, seed);
+        cr_assert(!agree || slice_equal(on, slice_from_buf(&got[CSV_QUOTING_UNKNOWN])));
+        accepted += agree;
+        for (size_t i = 0; i <= CSV_QUOTING_UNKNOWN; i++)
+            buf_done(&got[i]);
+        buf_done(&input);
+    }
+    cr_expect_gt(accepted, 0);
 }
 
 /* Each read gets one piece, as from a slow pipe. The pieces grow, so that all fit in the socket. */
@@ -468,11 +549,10 @@ Test(row_reader, gives_no_row_the_names_of_another_table) {
     refuses(&skipping, "id,a\n1,x\n" MARK "id,b\n2,y\n", "line 3:", "other columns");
 }
 
-/* Release 0.6.0 gave the first three. */
 Test(row_reader, stores_the_column_of_values_unless_told_otherwise) {
     const struct row_reader_options whole = {.format = ROW_FORMAT_LIKELY_TABLE,
                                              .csv.names.whole = true};
-    reads(&by_id, "id,value,unit\n1,2,kg\n", "1=2|");
+    refuses(&by_id, "id,value,unit\n1,2,kg\n", "line 1:", "--whole-rows");
     reads(&by_id, "id,x,y\nid,value\n1,2\n", "1=2|");
     reads(&by_id, "id,x\nid|value\n1|2\n", "1=2|");
     reads(&whole, "key,value\na,1\n", "a={\"key\":\"a\",\"value\":\"1\"}|");

@@ -36,5 +36,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         buf_done(&key);
         buf_done(&problem);
     }
+    struct buf text = buf_from_slice(input), prefix = {0}, error = {0};
+    const bool is_prefix =
+        key_form_take_prefix((struct key_form){0}, "--prefix", buf_text(&text), &prefix, &error);
+    ASSERT(is_prefix == (error.len == 0));
+    buf_done(&text);
+    buf_done(&prefix);
+    buf_done(&error);
     return 0;
 }

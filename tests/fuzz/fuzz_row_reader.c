@@ -57,7 +57,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         {.format = ROW_FORMAT_LIKELY_TABLE, .csv.names.whole = true},
         {.format = ROW_FORMAT_JSON, .csv.names.key = "k"},
         {.format = ROW_FORMAT_TABLE, .csv = {.prefers_tab = true, .no_header = true}},
-        {.format = ROW_FORMAT_LIKELY_TABLE, .csv.names = {"k", "v"}}};
+        {.format = ROW_FORMAT_LIKELY_TABLE, .csv.names = {"k", "v"}},
+        {.format = ROW_FORMAT_LIKELY_TABLE,
+         .csv = {.quoting = CSV_QUOTING_UNKNOWN, .names = {"k,l", "v"}}},
+        {.format = ROW_FORMAT_TABLE, .csv.quoting = CSV_QUOTING_OFF},
+        {.format = ROW_FORMAT_TABLE,
+         .csv = {.delimiter = ',', .no_header = true, .columns = "k,l,v", .names.key = "l,k"}}};
     int fd = memfd_create("rows", MFD_CLOEXEC);
     ASSERT(fd >= 0 && write(fd, data, size) == (ssize_t)size);
     for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {

@@ -29,6 +29,8 @@ PLAIN_SWITCHES = re.compile(
     r"|ledger entries --with-transfers"
     # They choose a mode, and lift no protection.
     r"|ledger post --keep-open|standby promote --drill|placement --(bootstrap|safeguards)")
+# Consents that a release took from the environment too, where they would hold for every command.
+NOW_ONLY_FLAGS = {"delete-span --to-last-key"}
 # They take effect only together with --placement, which is only a flag.
 DORMANT = re.compile(r"backup verify --(certs-dir|core-dumps|insecure|log-level|password-file"
                      r"|timeout-ms|user)")
@@ -149,4 +151,5 @@ def taken_keys(old, new, is_last):
 def lost_keys(old, new):
     """The options that `old` has taken from the environment or a file, and `new` does not."""
     return [f"{key} has become flag_only" for key, facts in old.items()
-            if "only" not in facts and new.get(key, {}).get("only") == "as a flag"]
+            if "only" not in facts and new.get(key, {}).get("only") == "as a flag"
+            and key not in NOW_ONLY_FLAGS]

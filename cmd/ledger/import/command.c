@@ -30,7 +30,7 @@ struct options {
     struct config_list outside, more_files;
     const struct command_args *args;
     char *decimal_mark, *date_format, *time_zone, *ambiguous_time, *order;
-    char *encoding, *delimiter, *columns, *skip_lines;
+    char *encoding, *delimiter, *quoting, *columns, *skip_lines;
     char *column_names[IMPORT_ROLES];
     struct import_decisions decisions;
 };
@@ -82,6 +82,8 @@ static const struct config_option option_table[] = {
            "oldest-first or newest-first, for rows with one date; auto follows the other dates"),
     TEXT("encoding", encoding, "a name of `iconv -l`; if empty, UTF-8, UTF-16 or Windows-1252"),
     TEXT("delimiter", delimiter, "one character, or 'tab'; if empty, the one found in the header"),
+    {"quoting", CONFIG_CHOICE, offsetof(struct options, quoting), "auto", CSV_QUOTING_CHOICES, 0, 0,
+     CSV_QUOTING_HELP, .flag_only = true},
     TEXT("columns", columns, "names for all columns, in place of a header: date,,amount"),
     TEXT("skip-lines", skip_lines, "the numbers of lines that are no transfers: 2,918"),
     COLUMN("id", IMPORT_ID, "the ids; any such flag also takes 'none'"),
@@ -178,6 +180,7 @@ static const char *choose_reading(const struct options *options, struct arena *a
                                   struct import_reader_options *reading) {
     const char *wrong = csv_parse_delimiter(options->delimiter, &reading->delimiter);
     if (wrong) return wrong;
+    reading->quoting = csv_parse_quoting(options->quoting);
     reading->columns = options->columns[0] ? options->columns : NULL;
     reading->names.has_account = options->account[0];
     reading->names.has_counter_account = options->counter_account[0];

@@ -40,7 +40,7 @@ class DeletedPrefix(unittest.TestCase):
     def load(self, keys, value):
         path = pathlib.Path(self.c.path("rows"))
         path.write_text("".join(json.dumps({"key": key, "value": value}) + "\n" for key in keys))
-        self.client("import", path)
+        self.client("import", path, "--overwrite")
 
     def test_one_more_run_brings_back_only_the_missing_keys(self):
         self.back_up("a")
@@ -75,19 +75,23 @@ class DeletedPrefix(unittest.TestCase):
         self.c.admin("holds", "drop", hold, "--yes")
         self.assertIn("has not kept", self.restore("b", "--at", self.put("b/1", "v"), code=1))
 
+    def exported_value(self, *words):
+        _, row, _ = self.client(*words)[0].splitlines()
+        return json.loads(row)["value"]
+
     def test_an_export_takes_a_time(self):
         between = seconds_of(self.put("c/1", "old")) + 0.002
         cluster.wait_until("time passes", lambda: seconds_of(self.put("tick", "v")) > between)
         self.put("c/1", "new")
         time = datetime.datetime.fromtimestamp(between, datetime.timezone.utc).isoformat()
         export = "export", "--prefix", "c/", "--at"
-        self.assertEqual(json.loads(self.client(*export, time)[0])["value"], "old")
+        self.assertEqual(self.exported_value(*export, time), "old")
         self.assertIn("no date", self.client(*export, "14:05", code=2)[1])
         self.client(*export, "2101-01-01 14:05", code=2)
         self.assertIn("Unix time", self.client(*export, int(between), code=2)[1])
         version = self.put("c/1", "newest")
         for text in version, f"+{version:020}":
-            self.assertEqual(json.loads(self.client(*export, text)[0])["value"], "newest")
+            self.assertEqual(self.exported_value(*export, text), "newest")
 
     def test_an_open_hold_creates_no_stock(self):
         self.load(["inv/a", "inv/b"], "100")

@@ -32,7 +32,7 @@ class InterruptedPrefix(unittest.TestCase):
         rows = pathlib.Path(self.c.path("rows"))
         rows.write_text("".join(json.dumps({"key": f"in/{i:04}", "value": value}) + "\n"
                                 for i in range(KEYS)))
-        self.client("import", rows)
+        self.client("import", rows, "--overwrite")
         self.assertEqual(self.backup.agent(self.c, "--keep-history").launch().wait(PATIENCE_S), 0)
 
     def command(self, *options: Any, prefix: str = "in/") -> list[Any]:

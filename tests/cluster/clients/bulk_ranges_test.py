@@ -60,7 +60,7 @@ class ManyRanges(Loading):
             with self.subTest(name):
                 rows = [(key, name + value) for key, value in rows]
                 crossings = self.crossings()
-                self.load(rows)
+                self.load(rows, "--overwrite")
                 self.assertEqual(crossings.so_far(), 0)
                 self.assertLessEqual(dict(rows).items(), self.stored("k").items())
 
@@ -122,8 +122,9 @@ class Resuming(Loading):
 
     def test_a_second_run_writes_the_parts_that_are_missing(self) -> None:
         rows = sorted(shuffled("half/", 300))
-        options = "--request-id", "in_pieces_half", "--certs-dir", self.c.certs("ada")
-        err = self.load(rows, "--certs-dir", self.c.certs("ada"), code=5)
+        as_ada = "--overwrite", "--certs-dir", self.c.certs("ada")
+        options = "--request-id", "in_pieces_half", *as_ada
+        err = self.load(rows, *as_ada, code=5)
         self.assertRegex(err, r"some of the lines 2 to 301: (.*\n)*.*--from-line 2\n$")
         self.load(rows, *options, code=4)
         self.assertEqual(self.stored("half/"), dict(rows[:100]))
@@ -137,7 +138,7 @@ class Resuming(Loading):
 
     def test_a_user_who_may_not_read_loads_across_ranges(self) -> None:
         rows = shuffled("blind/", 200)
-        self.load(rows, "--certs-dir", self.c.certs("ada"))
+        self.load(rows, "--overwrite", "--certs-dir", self.c.certs("ada"))
         self.assertEqual(self.stored("blind/"), dict(rows))
         with flotilla.Client(self.c.router_address, timeout=60,
                              certs_dir=self.c.certs("ada")) as ada:

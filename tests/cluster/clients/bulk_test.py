@@ -60,7 +60,7 @@ class Loading(unittest.TestCase):
 
     def test_an_import_sorts_a_file_and_keeps_last_values(self) -> None:
         rows = shuffled("file/", 9500, repeats=500)
-        code, err = self.load(rows)
+        code, err = self.load(rows, "--overwrite")
         self.assertEqual(code, 0, err)
         self.assertRegex(err, "500 of 10000 rows had the key(.*\n)*imported 9500 rows")
         self.assertEqual(self.stored("file/"), dict(rows))
@@ -83,7 +83,8 @@ class Loading(unittest.TestCase):
     def test_an_import_stops_at_a_wrong_line_behind_a_piece(self) -> None:
         for count in 2000, 2300:
             rows = shuffled(f"wrong{count}/", count, repeats=1000)
-            code, err = self.load([*rows, ("", "no key"), *shuffled(f"wrong{count}/z", 2)])
+            code, err = self.load([*rows, ("", "no key"), *shuffled(f"wrong{count}/z", 2)],
+                                  "--overwrite")
             self.assertEqual(code, 1, err)
             self.assertRegex(err, f"line {len(rows) + 2}: .*\n.*--from-line {len(rows) + 2}\n$")
             self.assertEqual(self.stored(f"wrong{count}/"), dict(rows))
@@ -93,11 +94,11 @@ class Loading(unittest.TestCase):
         # The batch of the piece's least key has this id.
         least_line = 2 + rows.index(min(rows[1000:]))
         self.db.put("resume/b00000", "other", request_id=f"in_pieces_resume+{least_line}")
-        code, err = self.load(rows, "--request-id", "in_pieces_resume")
+        code, err = self.load(rows, "--request-id", "in_pieces_resume", "--overwrite")
         self.assertEqual(code, 1, err)
         advice = re.search(r"some of the lines 1002 to 4001: refused.*\n.*with (.*)\n$", err)
         self.assertEqual(advice and advice[1], "--from-line 1002", err)
-        self.assertEqual(self.load(rows, "--from-line", "1002")[0], 0)
+        self.assertEqual(self.load(rows, "--from-line", "1002", "--overwrite")[0], 0)
         self.assertEqual(self.stored("resume/"), dict(rows))
 
     def test_a_ledgers_row_ends_a_piece_and_is_refused(self) -> None:

@@ -43,8 +43,8 @@ class Echo(unittest.TestCase):
 
     # Programs run under terminals too.
     def test_json_keeps_its_values(self):
-        for arguments in (["get", ODD, "--json"], ["export", "--prefix", ODD]):
-            self.assertEqual(json.loads(self.shown(*arguments).splitlines()[0])["value"], ODD)
+        for arguments, line in (["get", ODD, "--json"], 0), (["export", "--prefix", ODD], 1):
+            self.assertEqual(json.loads(self.shown(*arguments).splitlines()[line])["value"], ODD)
 
     # Scripts rely on these bytes.
     def test_a_pipe_gets_data_unchanged(self):

@@ -17,10 +17,18 @@ from dev_cluster import (FAILED, OK, UNAVAILABLE, UNKNOWN, USAGE, DevCluster, ha
                          interrupt_pipeline, lines)
 
 
+def body(exported):
+    """What stands between the header and the trailer."""
+    header, *inside, trailer = exported.splitlines(keepends=True)
+    assert b"flotilla_export" in header and b"flotilla_export_end" in trailer
+    return b"".join(inside)
+
+
 def rows(exported):
     def field(row, name):
         return row[name].encode() if name in row else bytes.fromhex(row[name + "_hex"])
-    return [(field(row, "key"), field(row, "value")) for row in map(json.loads, exported.splitlines())]
+    return [(field(row, "key"), field(row, "value"))
+            for row in map(json.loads, body(exported).splitlines())]
 
 
 def bytes_read(process):
@@ -65,11 +73,11 @@ class ExportAndImport(unittest.TestCase):
             with open(path, "wb") as file:
                 file.write(exported)
             self.assertRegex(other.run("import", path)[2], r"imported 269 rows")
-            self.assertTrue(other.run("export")[1] == exported)
+            self.assertTrue(body(other.run("export")[1]) == body(exported))
 
     def test_a_file_name_in_the_place_of_start_is_explained(self):
         code, exported, err = self.dev.run("export", "~rows.jsonl")
-        self.assertEqual((code, exported), (OK, b""))
+        self.assertEqual((code, exported), (USAGE, b""))
         self.assertIn("flotilla export --to FILE", err)
         self.assertNotIn("--to FILE", self.dev.run("export", "--prefix", "nothing/")[2])
 
@@ -90,9 +98,10 @@ class ExportAndImport(unittest.TestCase):
         export = self.launch("export", "--prefix", "cut/")
         first = export.stdout.read(1)
         self.good("write", "--put", "cut/00000 new", "--put", "cut/01499 new", "--delete", "cut/01400")
-        self.assertTrue(first + export.communicate(timeout=60)[0] == lines("cut/", 1500, "old" * 50))
+        exported = first + export.communicate(timeout=60)[0]
+        self.assertTrue(body(exported) == lines("cut/", 1500, "old" * 50))
 
-    def test_an_export_that_fails_says_how_to_get_the_rest(self):
+    def test_a_piped_export_that_fails_is_not_imported(self):
         self.good("import", stdin=lines("rest/", 1500, "old" * 50))
         export = self.launch("export", "--prefix", "rest/", "--timeout-ms", "2000")
         first = export.stdout.read(1)
@@ -100,10 +109,9 @@ class ExportAndImport(unittest.TestCase):
         out, err = export.communicate(timeout=60)
         thaw()
         self.assertEqual(export.returncode, UNAVAILABLE, err)
-        self.good("put", "rest/01499", "new")
-        code, rest, err = cluster.run(err.decode().split("with: flotilla ")[1].split())
-        self.assertEqual(code, OK, err)
-        self.assertTrue(rows(first + out + rest.encode()) == rows(lines("rest/", 1500, "old" * 50)))
+        code, _, err = self.dev.run("import", "--prefix", "half/", stdin=first + out)
+        self.assertEqual((code, self.count("half/")), (FAILED, 0), err)
+        self.assertIn("no trailer", err)
 
     def test_an_export_to_a_file_continues_at_its_version(self):
         self.good("import", stdin=lines("resume/", 3000, "old"))
@@ -125,8 +133,9 @@ class ExportAndImport(unittest.TestCase):
         self.assertRegex(self.dev.run(*command)[2],
                          r"resuming after 1\d{3} rows\n(.*\n)*exported 3000")
         self.assertEqual(glob.glob(path + "*"), [path])
-        self.good("import", path)
-        self.assertTrue(self.good("export", "--prefix", "resume/") == lines("resume/", 3000, "old"))
+        self.good("import", path, "--overwrite")
+        exported = self.good("export", "--prefix", "resume/")
+        self.assertTrue(body(exported) == lines("resume/", 3000, "old"))
         self.assertEqual(self.dev.run("export", "--resume")[0], USAGE)
 
     def test_a_large_export_asks_for_its_version_while_it_reads_its_file(self):
@@ -151,7 +160,7 @@ class ExportAndImport(unittest.TestCase):
 
     def test_a_sorted_file_is_written_at_several_places_at_once(self):
         text = lines("striped/", 9500) + lines("striped/", 3, "again")
-        code, _, err = self.import_in_stripes(text, stripe_bytes=70000)
+        code, _, err = self.import_in_stripes(text, "--overwrite", stripe_bytes=70000)
         self.assertEqual(code, OK, err)
         self.assertRegex(err, "3 of 9503 rows had the key(.*\n)*imported 9500 rows")
         found = [json.loads(line)
@@ -173,15 +182,17 @@ class ExportAndImport(unittest.TestCase):
         code, _, err = self.import_in_stripes(text, "--request-id", "gap", stripe_bytes=60000)
         self.assertEqual(code, FAILED, err)
         self.assertRegex(err, "lines 3001 to 4000: refused.*\n.*--from-line 1001\n$")
-        self.assertEqual(self.import_in_stripes(text, "--from-line", "1001")[0], OK)
+        self.assertEqual(self.import_in_stripes(text, "--from-line", "1001", "--overwrite")[0], OK)
         self.assertEqual(self.count("gap/"), 9000)
 
     def test_files_as_people_save_them(self):
-        self.good("import", stdin=b'\xef\xbb\xbf{"key":"saved/a","value":"0"}\r\n\r\n \t\n'
-                                  b'{"key":"saved/a","value":"1"}\r\n{ "value": "2", "key": "saved/b" }')
+        self.good("import", "--overwrite",
+                  stdin=b'\xef\xbb\xbf{"key":"saved/a","value":"0"}\r\n\r\n \t\n'
+                        b'{"key":"saved/a","value":"1"}\r\n{ "value": "2", "key": "saved/b" }')
         self.assertEqual(self.good("scan", "--prefix", "saved/"), b"saved/a\t1\nsaved/b\t2\n")
         self.good("import", stdin=self.good("scan", "--prefix", "saved/", "--json"))
-        self.good("import", stdin=b"")
+        self.assertRegex(self.dev.run("import", stdin=b"")[2], "is empty.*--format")
+        self.good("import", "--format", "jsonl", stdin=b"")
         for text, word in (lines("wide/", 2).decode().encode("utf-16-le"), "--encoding"), \
                           (b"\x1f\x8b\x08\n", "zcat"), (b"{" * (7 << 20), "longer than"):
             code, _, err = self.dev.run("import", stdin=text)

@@ -5,7 +5,6 @@ import json
 import os
 import pathlib
 import random
-import re
 import subprocess
 import sys
 import unittest
@@ -17,8 +16,6 @@ from cluster import Cluster, wait_until
 sys.path.insert(0, os.path.join(cluster.ROOT, "clients/python"))
 import flotilla  # noqa: E402
 from flotilla.tuples import pack, unpack  # noqa: E402
-
-WARNING = "may replace keys"
 
 
 def table(ids: Iterable[int]) -> str:
@@ -42,13 +39,13 @@ class Tables(unittest.TestCase):
             capture_output=True, text=True, timeout=300, check=False)
         return done.returncode, done.stderr
 
-    def load(self, text: str, prefix: str, *options: str, piped: bool = True) -> str:
+    def load(self, text: str, prefix: str, *options: str, piped: bool = True,
+             expected: int = 0) -> str:
         path = pathlib.Path(self.c.path("table"))
         path.write_text(text)
         code, err = self.flotilla("import", "-" if piped else str(path), "--key-column", "id",
                                   "--prefix", prefix, *options, text=text if piped else "")
-        self.assertEqual(code, 0, err)
-        self.assertNotIn("not known whether", err)
+        self.assertEqual(code, expected, err)
         return err
 
     def stored(self, prefix: str) -> dict[str, str]:
@@ -61,8 +58,9 @@ class Tables(unittest.TestCase):
 
     def test_a_prefix_is_a_tuple_or_escaped_by_a_flag(self) -> None:
         documents = '{"id":17}\n{"id":"a"}\n'
-        self.assertNotIn(WARNING, self.load(documents, '("books")', "--tuple"))
-        self.assertIn('such as ("books", "a").', self.load(documents, '("books")', "--tuple"))
+        self.load(documents, '("books")', "--tuple")
+        self.assertIn('the key ("books", 17) already has',
+                      self.load('{"id":17,"new":1}\n', '("books")', "--tuple", expected=1))
         self.load(table([7]), '("books", 1)', "--tuple")
         path = self.c.path("tuples")
         self.assertEqual(
@@ -75,62 +73,68 @@ class Tables(unittest.TestCase):
         for prefix in "books", '("bo"...)':
             self.assertEqual(self.flotilla("import", "--tuple", "--prefix", prefix)[0], 2)
 
-    def test_a_column_named_value_is_the_value_unless_whole_rows_are_asked_for(self) -> None:
+    def test_a_column_named_value_needs_a_choice(self) -> None:
         text = "id,value,unit\n1,007,kg\n"
-        self.assertIn("--whole-rows", self.load(text, "value/a"))
+        self.assertIn("--whole-rows", self.load(text, "value/a", expected=1))
+        self.load(text, "value/a", "--value-column", "value")
         self.assertNotIn("--whole-rows", self.load(text, "value/b", "--whole-rows"))
         self.assertEqual(self.stored("value/"),
                          {"value/a1": "007", "value/b1": '{"id":"1","value":"007","unit":"kg"}'})
 
-    def test_its_own_rows_and_its_neighbours_raise_no_alarm(self) -> None:
-        ids = list(range(1, 3500))
-        orders = ids, ids[::-1], random.Random(1).sample(ids * 2, 2 * len(ids))
-        self.db.put("own/00000", "below")
-        self.db.put("own/03499\0", "above")
-        for order in orders:
-            for piped in True, False:
-                err = self.load(table(order), "own/", "--stripe-bytes", "9000", piped=piped)
-                self.assertNotIn(WARNING, err)
-                self.assertEqual(self.flotilla("delete-span", "own/00001", "own/03499")[0], 0)
-                self.db.delete("own/03499")
+    def test_only_overwrite_replaces_a_value(self) -> None:
+        ids = list(range(1200))
+        for order, old, piped in (ids, 1199, True), (ids[::-1], 700, False):
+            prefix = f"old/{old}/"
+            key, options = f"{prefix}{old:05}", ("--request-id", f"in_pieces_{old}")
+            self.db.put(key, "old")
+            err = self.load(table(order), prefix, *options, piped=piped, expected=1)
+            self.assertRegex(err, f"the key {key} already has another value.*--overwrite")
+            self.assertEqual(self.db.get(key).text, "old")
+            self.load(table(order), prefix, *options, "--overwrite", piped=piped)
+            self.assertEqual((len(self.stored(prefix)), "Graz" in self.db.get(key).text),
+                             (1200, True))
 
-    def test_any_key_that_it_replaces_is_warned_of_once(self) -> None:
-        ids = list(range(2500))
-        for order, old in (ids, 0), (ids, 1000), (ids, 2499), (ids[::-1], 0), (ids[::-1], 1499):
-            for piped in True, False:
-                prefix = f"old/{order[0]}/{old}/{piped}/"
-                self.db.put(f"{prefix}{old:05}", "old")
-                err = self.load(table(order), prefix, piped=piped)
-                self.assertRegex(err, f"{WARNING}.* {prefix}{old:05}\\. ")
-        self.assertEqual(self.load(table(ids), prefix).count(WARNING), 1)
+    def test_the_same_rows_need_no_consent_and_are_not_written_again(self) -> None:
+        ids = list(range(1500, 2700))
+        self.load(table(ids[::2]), "own/")
+        version = self.db.get("own/02698").version
+        for piped in False, True:
+            err = self.load(table(random.Random(1).sample(ids * 2, 2400)), "own/", piped=piped)
+            self.assertIn("imported 1200 rows", err)
+            self.assertEqual(len(self.stored("own/")), 1200)
+        self.assertEqual(self.db.get("own/02698").version, version)
 
-    def test_a_key_is_found_behind_deleted_ones(self) -> None:
-        self.load(table(range(20000)), "gone/")
-        self.assertEqual(self.flotilla("delete-span", "gone/", "gone/19999")[0], 0)
-        self.assertIn(WARNING, self.load(table([0, 19999]), "gone/"))
+    def test_a_row_does_not_replace_an_earlier_one_unasked(self) -> None:
+        for count, piped in (3, True), (1500, True), (2500, False):
+            prefix = f"twice/{count}/"
+            text = table(range(count, 0, -1)) + f"{count:05},Lund\n" + table(range(5000, 5999))[8:]
+            err = self.load(text, prefix, piped=piped, expected=1)
+            self.assertRegex(err, f"the key {prefix}{count:05} .*--overwrite")
+            self.load(text, prefix, "--overwrite", piped=piped)
+            self.assertIn("Lund", self.db.get(f"{prefix}{count:05}").text)
 
-    def test_a_run_that_resumes_raises_no_alarm(self) -> None:
-        text = table(random.Random(1).sample(range(1200), 1200))
-        code, err = self.flotilla("import", "--key-column", "id", "--prefix", "resume/",
-                                  text=text + "wrong\n")
-        self.assertEqual(code, 1, err)
-        advice = re.findall(r"resume with (.*)", err)[0].split()
-        for options in advice, ["--from-line", "2"], ["--request-id", "earlier"]:
-            self.assertNotIn(WARNING, self.load(text + "00600x,Lund\n", "resume/", *options))
+    def test_a_table_without_a_header_has_a_key_of_two_columns_and_quotes_as_text(self) -> None:
+        words = ("import", "--columns", "shop,day,note", "--key-column", "shop,day",
+                 "--value-column", "note", "--prefix", "notes/")
+        text = 'a\t1\tplain\na\t2\t"Ahoy\nb\t1\t12"\n'
+        code, err = self.flotilla(*words, text=text)
+        self.assertEqual((code, self.stored("notes/")), (1, {"notes/a/1": "plain"}), err)
+        self.assertRegex(err, "line 2: .*--quoting off")
+        self.assertEqual(self.flotilla(*words, "--quoting", "off", text=text)[0], 0)
+        self.assertEqual(self.stored("notes/"),
+                         {"notes/a/1": "plain", "notes/a/2": '"Ahoy', "notes/b/1": '12"'})
 
-    def test_a_run_that_skips_a_title_is_warned(self) -> None:
-        self.db.put("title/00001", "old")
-        self.assertIn(WARNING, self.load("Towns,2026\n" + table([1]), "title/", "--from-line", "2"))
-
-    def test_a_user_who_may_only_write_imports(self) -> None:
+    def test_a_user_who_may_only_write_imports_with_overwrite(self) -> None:
         self.c.issue("loader", "user:loader")
         for words in ("user add loader", "role add loader", "user grant loader loader",
                       "role grant loader write blind/"):
             self.c.admin(*words.split())
         wait_until("the grant holds",
                    lambda: self.flotilla("put", "blind/00001", "old", user="loader")[0] == 0)
-        code, err = self.flotilla("import", "--key-column", "id", "--prefix", "blind/",
-                                  text=table(range(1500)), user="loader")
+        words = "import", "--key-column", "id", "--prefix", "blind/"
+        code, err = self.flotilla(*words, text=table(range(1500)), user="loader")
+        self.assertEqual((code, "--overwrite" in err), (5, True), err)
+        code, err = self.flotilla(*words, "--overwrite", text=table(range(1500)), user="loader")
         self.assertEqual(code, 0, err)
         self.assertRegex(err, r"^(imported .*\n)+$")
         self.assertEqual(len(self.stored("blind/")), 1500)

@@ -9,7 +9,7 @@ import tempfile
 import unittest
 
 import cluster
-from dev_cluster import FAILED, OK, UNAVAILABLE, USAGE, DevCluster, lines
+from dev_cluster import FAILED, OK, UNAVAILABLE, UNKNOWN, USAGE, DevCluster, lines
 
 MARK = b"\xef\xbb\xbf"
 
@@ -57,6 +57,10 @@ class InputFiles(unittest.TestCase):
                             (b"--a --b", b"--a\t3\n"), (b'"--prefix" --q', b"--prefix\t4\n")):
             code, out, err = self.dev.run("txn", stdin=b"scan " + words + b"\nrollback\n")
             self.assertEqual((code, out), (OK, rows), err)
+        self.assertIn(b"by0\t2", self.good("txn", stdin=b"scan --to-last-key by/\nrollback\n"))
+        for words in b"by/", b'by/ ""', b"by/ --to-last-key":
+            code, out, err = self.dev.run("txn", stdin=b"scan " + words + b"\nrollback\n")
+            self.assertEqual((code, out, "--to-last-key" in err), (USAGE, b"", True), err)
         for words in b"--prefix", b"--prefix a b", b"--limit 5", b"--reverse":
             code, _, err = self.dev.run("txn", stdin=b"scan " + words + b"\nrollback\n")
             self.assertEqual(code, USAGE, err)
@@ -73,11 +77,33 @@ class InputFiles(unittest.TestCase):
         self.assertIn("CR alone", self.dev.run("txn", stdin=b"put wrong/a 1\rcommit\r")[2])
         self.assertEqual(self.scan("wrong/"), b"")
 
-    def test_statements_behind_the_commit_are_not_dropped_silently(self):
-        code, _, err = self.dev.run("txn", stdin=b"put two/a 1\ncommit\nput two/b 2\ncommit\n")
-        self.assertEqual((code, self.scan("two/")), (OK, b"two/a\t1\n"))
-        self.assertIn("line 3 and those after it were not run", err)
-        self.assertEqual(self.dev.run("txn", stdin=b"put two/a 1\ncommit\n\n# done\n")[2], "")
+    def test_a_start_alone_needs_consent(self):
+        self.good("write", "--put", "~open/a 1", "--put", "~other 1")
+        for command in "scan", "count", "estimate", "split-keys", "export", "delete-span":
+            for span in ["~open/"], ["~open/", ""]:
+                code, out, err = self.dev.run(command, *span)
+                self.assertEqual((code, out, "--to-last-key" in err), (USAGE, b"", True), err)
+            self.assertEqual(self.dev.run(command, "~other", "~open/")[0], USAGE)
+        for span, count in (["~open/", "--to-last-key"], b"2\n"), (["~open/", "~open0"], b"1\n"):
+            self.assertEqual(self.good("count", *span), count)
+        self.assertEqual(self.good("count"), self.good("count", ""))
+
+    def test_statements_behind_the_end_fail_the_command(self):
+        for end in b"commit", b"rollback":
+            code, _, err = self.dev.run("txn", stdin=b"put two/a 1\n%s\nput two/b 2\ncommit" % end)
+            self.assertEqual((code, self.scan("two/")), (FAILED, b""))
+            self.assertIn("rolled back; line 3 and those after it were not run", err)
+        self.assertEqual(self.dev.run("txn", stdin=b"put two/a 1\ncommit\n\n# done\n")[::2],
+                         (OK, ""))
+        slow = self.dev.launch(self, "txn")
+        slow.stdin.write(b"put two/a 2\ncommit\n")
+        self.assertIn(b"committed", slow.stdout.readline())
+        self.assertIn(b"is committed", slow.communicate(b"put two/b 2\n", timeout=60)[1])
+        self.assertEqual((slow.returncode, self.scan("two/")), (UNKNOWN, b"two/a\t2\n"))
+
+    def test_a_script_cannot_exit_with_a_code_that_is_dropped(self):
+        self.assertEqual(self.dev.run("shell", stdin=b"exit 1\n")[0], USAGE)
+        self.good("shell", stdin=b"exit\nwrong\n")
 
     def test_one_configuration_serves_all_clients(self):
         placement = f"127.0.0.1:{self.dev.port + 1}"
@@ -146,7 +172,7 @@ class InputFiles(unittest.TestCase):
     def test_a_doubtful_encoding_is_named(self):
         table = "key,value\ndoubt,é\n".encode()
         for encoding, code, warns in ("cp1252", 0, True), ("utf-8", 0, False), ("ansi", 2, False):
-            got, _, err = self.dev.run("import", "--encoding", encoding, stdin=table)
+            got, _, err = self.dev.run("import", "--overwrite", "--encoding", encoding, stdin=table)
             self.assertEqual((got, "looks like UTF-8" in err), (code, warns), err)
 
     def test_an_encoding_that_is_configured_for_ledgers_alters_no_keys(self):
@@ -191,7 +217,7 @@ class InputFiles(unittest.TestCase):
         path = self.saved("documents.jsonl", MARK + document + b"\r\n")
         self.good("import", path, "--key-column", "id")
         self.assertEqual(self.good("get", "doc/1"), document + b"\n")
-        self.good("import", path, "--key-column", "id", "--value-column", "z")
+        self.good("import", path, "--key-column", "id", "--value-column", "z", "--overwrite")
         self.assertEqual(self.good("get", "doc/1"), b"1.10\n")
 
     def test_an_option_without_effect_is_named(self):
@@ -223,7 +249,7 @@ class InputFiles(unittest.TestCase):
                          UNAVAILABLE)
         self.assertEqual(os.listdir(self.folder), ["export"])
         self.assertEqual(self.content("export"), b"earlier")
-        piped = self.plain("export", "--to", "-", "--router", nobody)
+        piped = self.plain("export", "--router", nobody)
         self.assertEqual(self.dev.run("import", stdin=piped.stdout.encode())[0], FAILED)
 
 

@@ -86,7 +86,7 @@ class Shell(unittest.TestCase):
         self.assertEqual(self.good("scan", "scan/0003", "scan/0005").split(), ["scan/0003", "3", "scan/0004", "4"])
         self.assertEqual(self.good("scan", "--prefix", "scan/", "--reverse", "--limit", "1100",
                                    "--keys-only").split(), [f"scan/{i:04}" for i in range(1199, 99, -1)])
-        row = json.loads(self.good("scan", "scan/0007", "--limit", "1", "--json"))
+        row = json.loads(self.good("scan", "scan/0007", "--to-last-key", "--limit", "1", "--json"))
         self.assertEqual((row["key"], row["value"]), ("scan/0007", "7"))
         self.assertIsInstance(row["version"], str, "above 2^53")
         self.assertGreater(int(row["version"]), 1 << 53)

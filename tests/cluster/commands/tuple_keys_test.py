@@ -101,13 +101,31 @@ class TupleKeys(unittest.TestCase):
             self.assertEqual(self.call("get", "--hex", key.encode().hex()), ("32\n", ""))
         self.assertEqual(self.call("put", "plain", r"\x00")[1], "")
 
+    def test_without_a_flag_a_tuple_is_no_prefix(self) -> None:
+        prefix = self.fill("n")
+        for command in ("admin erase", "delete-span", "count", "scan", "export", "watch", "import"):
+            refusal = self.call(*command.split(), "--prefix", prefix, code=2)[1]
+            self.assertIn("give --tuple", refusal)
+        self.assertIn("--tuple", self.call("txn", stdin=f"scan --prefix {prefix}\n", code=2)[1])
+        self.assertIn("--tuple", self.call("write", "--guard", f"unchanged {prefix} 1", code=2)[1])
+        self.assertEqual(self.out("count", "--escaped", "--prefix", prefix), "0\n")
+
+    def test_unchanged_guards_the_keys_under_a_tuple(self) -> None:
+        prefix, version = self.fill("u"), self.out("current-version").strip()
+        guarded = "write", "--tuple", "--put", '("report") done', "--guard"
+        self.call("put", "--tuple", '("u\\x00c", 7)', "new")
+        self.call(*guarded, f"unchanged {prefix} {version}")
+        self.call("put", "--tuple", '("u", 8)', "new")
+        self.call(*guarded, f"unchanged {prefix} {version}", code=1)
+        self.call(*guarded, f'unchanged {prefix} "" {version}', code=2)
+
     def test_a_prefix_ends_where_its_tuples_do(self) -> None:
         prefix = self.fill("s")
         rows = '("s")\town\n("s", 7)\t(1)\n'
         self.assertEqual(self.out("scan", "--tuple", "--prefix", prefix), rows)
         self.assertEqual(self.out("txn", "--tuple", stdin=f"scan --prefix {prefix}\nrollback\n"),
                          rows)
-        self.assertEqual(len(self.out("export", "--tuple", "--prefix", prefix).splitlines()), 2)
+        self.assertEqual(len(self.out("export", "--tuple", "--prefix", prefix).splitlines()), 4)
         fed = self.out("feed", "run", "s", "--tuple", "--prefix", prefix, "--scan", "--once",
                        "--to", "-")
         self.assertEqual([row["value"] for row in map(json.loads, fed.splitlines())

@@ -87,6 +87,15 @@ class FromEtcd(unittest.TestCase):
             self.expect(0, "leases: 4;", self.etcd)
             self.assertEqual(self.count_same_rows(), 602)
 
+    def test_only_overwrite_replaces_a_value(self):
+        self.start_etcd()
+        ctl(self.etcd, "put", "both", "theirs")
+        self.flotilla("put", "both", "ours")
+        self.expect(1, "the key both already has another value", self.etcd)
+        self.assertEqual(self.flotilla("get", "both").strip(), "ours")
+        self.expect(0, "leases: 0", self.etcd, "--overwrite")
+        self.assertEqual(self.flotilla("get", "both").strip(), "theirs")
+
     def test_a_client_certificate(self):
         cert, key = self.cluster.path("etcd.crt"), self.cluster.path("etcd.key")
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",

@@ -70,7 +70,7 @@ class Blame(unittest.TestCase):
             self.start("write", "--put", "x 1", "--put", "c 1"),
             self.start("txn", "--request-id", "d", script="put d 1\nput w 1\ncommit\n"),
             self.start("txn", "--request-id", "v", script="put v 1\nput e 1\ncommit\n"),
-            self.start("scan", "k"),
+            self.start("scan", "k", "--to-last-key"),
             self.start("scan", "a", "b"),
             self.start("get", "a/locked"),
             self.start("get", "a/locked", port=self.survivor.port),

@@ -54,7 +54,7 @@ class Copies(unittest.TestCase):
         self.assertEqual([line.split("\t")[5:] for line in shown[1].splitlines()],
                          [["imported"]] * 3 + [[]])
 
-        command(self.source, "import", self.export("moved/", self.target))
+        command(self.source, "import", self.export("moved/", self.target), "--overwrite")
         self.assertEqual(content(entries(self.db, "moved/a")), content(found))
 
     def test_a_copy_hides_no_tampering(self) -> None:
@@ -116,7 +116,7 @@ class Copies(unittest.TestCase):
         file = self.export("@ledger:shop/")
         bare = file.with_suffix(".bare")
         bare.write_text("".join(file.read_text().splitlines(keepends=True)[1:-1]))
-        self.assertIn("--to FILE", command(self.target, "import", bare, code=1))
+        self.assertIn("a whole export", command(self.target, "import", bare, code=1))
         self.assertIn("leave out", command(self.target, "import", file, "--from-line", 9, code=1))
         command(self.target, "import", file)
         self.expect_same_books(self.db.ledger("shop"), self.copy.ledger("shop"))

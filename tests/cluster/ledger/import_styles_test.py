@@ -191,6 +191,13 @@ class Styles(unittest.TestCase):
             rows = f"Date,Amount,{head}\n2024-01-01,9.00,{first}\n2024-01-02,-2.00,{second}\n"
             self.assertEqual(self.closing(rows, *GIRO)["giro"], 700)
 
+    def test_quotes_between_tabs_stop_until_a_flag_decides(self) -> None:
+        rows = ('Date\tAmount\tMemo\n2024-01-01\t9.00\t"All\n2024-01-02\t-2.00\tTides\n'
+                '2024-01-03\t-1.00\t12"\n')
+        self.assertRegex(self.refusal(rows, *GIRO), "line 2: .*--quoting off")
+        for quoting, balance in ("off", 600), ("on", 900):
+            self.assertEqual(self.closing(rows, *GIRO, "--quoting", quoting)["giro"], balance)
+
     def test_a_fee_beside_legs_stops_until_a_flag_decides(self) -> None:
         legs = ("id,date,account,amount,fee\n1,2024-01-01,bank,-50.00,\n"
                 "1,2024-01-01,ada,49.00,1.00\n1,2024-01-01,fees,1.00,\n")

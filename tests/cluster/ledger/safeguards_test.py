@@ -68,7 +68,8 @@ class Safeguards(unittest.TestCase):
         self.db.put(self.key, "1", may_damage_ledgers=True)
         said = [command(self.servers, *words, *flags, code=code) for words in (
             ["delete", self.key], ["put", self.key, "1"], ["put", self.key, "1", "--ttl", "1h"],
-            ["write", "--add", f"{self.key} 1", "--put", "other 1"], ["import", str(file)],
+            ["write", "--add", f"{self.key} 1", "--put", "other 1"],
+            ["import", str(file), "--overwrite"],
             ["hold", "reserve", "1h", "--add", f"{self.key} 1"],
             ["delete-span", "--prefix", self.key])]
         done = subprocess.run([cluster.BIN, "txn", *flags, "--router", self.servers.router_address],
