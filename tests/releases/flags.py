@@ -31,9 +31,13 @@ PLAIN_SWITCHES = re.compile(
     r"|ledger post --keep-open|standby promote --drill|placement --(bootstrap|safeguards)")
 # Consents that a release took from the environment too, where they would hold for every command.
 NOW_ONLY_FLAGS = {"delete-span --to-last-key"}
-# They take effect only together with --placement, which is only a flag.
-DORMANT = re.compile(r"backup verify --(certs-dir|core-dumps|insecure|log-level|password-file"
-                     r"|timeout-ms|user)")
+# New options that must heed a shared configuration.
+SHARED = re.compile(
+    # Without the cluster, a backup that lacks its newest files would pass for intact.
+    r"backup verify --(placement|certs-dir|core-dumps|insecure|log-level|password-file|timeout-ms"
+    r"|user)"
+    # Without the key, the archive would be plaintext.
+    r"|ledger archive --key-file")
 
 
 def _parts(command, text):
@@ -140,7 +144,7 @@ def taken_keys(old, new, is_last):
         if key in old or command not in old or facts.get("only") == "as a flag":
             continue
         is_switch = facts["takes"] == "nothing" and not PLAIN_SWITCHES.fullmatch(key)
-        if DORMANT.fullmatch(key):
+        if SHARED.fullmatch(key):
             continue
         if others := owners[name] - {command}:
             yield f"{key} must be flag_only, since `{min(others)}` has that name"
