@@ -2,12 +2,13 @@
 """A scan with `lock` keeps writers out of its interval, so a long job commits beside them. Such
 scans wait for each other. `job` may write under kv/ and index/, and only read elsewhere."""
 
-# Takes about 10 s.
+# Takes about 15 s.
 
 import collections
 import contextlib
 import itertools
 import queue
+import subprocess
 import sys
 import threading
 import unittest
@@ -194,6 +195,20 @@ class LockedScan(unittest.TestCase):
         locking.result(PATIENCE_S)
         self.assertEqual(second.rows()[KEYS[-1]], b"first")
         self.assertEqual(second.commit({KEYS[-1]: b"second"}).state, kv.Outcome.COMMITTED)
+
+    def test_the_shell_asks_again_until_its_turn_comes(self) -> None:
+        holder = self.job()
+        holder.lock()
+        shell = self.enterContext(subprocess.Popen(
+            [cluster.BIN, "txn", "--router", self.c.router_address, "--certs-dir",
+             self.c.certs("job")], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+            env=cluster.environment()))
+        print("lock-scan kv/1999 kv0", file=shell.stdin, flush=True)
+        wait_until("it has been sent back", lambda: any(
+            each["waited_ms"] > 1500 for each in self.waits()["waits"]), PATIENCE_S)
+        self.assertEqual(holder.commit({KEYS[-1]: b"first"}).state, kv.Outcome.COMMITTED)
+        self.assertIn("kv/1999\tfirst\n", shell.communicate("commit\n", PATIENCE_S)[0])
+        self.assertEqual(shell.returncode, 0)
 
     def test_of_opposite_orders_the_younger_gives_way(self) -> None:
         low, high = (b"kv/", b"kv/0700"), (b"kv/1200", b"kv0")

@@ -345,6 +345,20 @@ Test(router_interval_locks, no_claim_is_sent_before_its_cluster_version) {
     cr_assert_str_eq(heard, "");
 }
 
+static enum range_claim_answer lead_and_tell_version(const struct range_claim *claim,
+                                                     struct slice key) {
+    router_set_cluster_version(fake.router, feature_version(FEATURE_INTERVAL_CLAIMS));
+    return lead(claim, key);
+}
+
+Test(router_interval_locks, new_router_learns_the_version_before_it_does_without_claims) {
+    fake_new_router(&fake);
+    cr_assert_eq(router_cluster_version(fake.router), CLUSTER_VERSION_UNKNOWN);
+    fake.on_claim = lead_and_tell_version;
+    cr_assert_str_eq(lock_scan(holder, "b", "r"), "h=9,q=9,");
+    cr_assert_str_eq(heard, "+b +g +p ");
+}
+
 Test(router_interval_locks, waiter_outlasts_its_step_without_a_fence_and_then_holds_each_range) {
     begin_to_wait('g', RANGE_CLAIM_WAITING);
     fake_run(&fake, fake.now_us + ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT + FAKE_SECOND);
