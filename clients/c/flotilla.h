@@ -1178,8 +1178,9 @@ struct flotilla_txn_scan_options {
     size_t size;
     struct flotilla_bytes after; /* it goes on behind this key, in its own direction */
     uint64_t snapshot;           /* if true, it causes no conflict */
-    /* If true, it keeps writers out of its whole interval until the transaction ends, and gets the
-     * newest values. It needs the permission to write the interval. Not with `snapshot`. */
+    /* If true, it keeps writers and other locked scans out of its whole interval until the
+     * transaction ends, and gets the newest values. It needs the permission to write the interval.
+     * Not with `snapshot`. */
     uint64_t lock;
     uint64_t keys_only; /* if true, it leaves out the values */
 };
