@@ -139,8 +139,10 @@ def expect_every_kind(rows: list[list[Any]]) -> None:
 
 
 def expect_open(servers: Servers, opened: Line) -> None:
+    """Figures that are not exact are printed only on request."""
     for line, old in opened["answers"].items():
-        new = answer(servers, line)
+        is_exact = all(each.get("exact", True) for each in old["lines"])
+        new = answer(servers, line, *([] if is_exact else ["--allow-inexact"]))
         assert includes(new, old), (line, new, old)
 
 
