@@ -261,8 +261,7 @@ static void show_matches(const struct import_job *job, const struct import_choic
 
 static void refuse(struct import_job *job, const struct import_choice *choice, bool has_balances) {
     import_job_refuse(job, choice->clue.line,
-                      "'%.*s' is '%.*s', %s; say which rows count, with --only or --except%s. "
-                      "If that column is no status, name it with --ignore-column",
+                      "'%.*s' is '%.*s', %s; say which rows count, with --only or --except%s",
                       IMPORT_TEXT(job->reader.header[choice->clue.column]),
                       IMPORT_TEXT(choice->clue.value), choice->why,
                       job->account ? ", and give the bank's balance as --closing-balance" : "");

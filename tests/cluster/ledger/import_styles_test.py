@@ -307,12 +307,9 @@ class Styles(unittest.TestCase):
             self.assertIn("spreadsheet",
                           self.refusal(f"date,from,to,amount\n2024-01-01,a,{account},1.00\n"))
 
-    def test_an_unknown_status_stops_an_import_only_where_it_sets_rows_apart(self) -> None:
+    def test_an_unknown_status_stops_an_import(self) -> None:
         rows = "Date,Amount,Status\n2024-01-01,9.00,{}\n2024-01-02,-2.00,{}\n".format
-        done = self.ledger("import", "-", *GIRO, "--dry-run", text=rows("Maksettu", "Maksettu"))
-        self.assertEqual(json.loads(done.stdout)["accounts"][0]["closing_balance"], "700")
-        self.assertIn("'Status' is 'Maksettu' in every row", done.stderr)
-        for other in "Hylätty", "Completed", "":
+        for other in "Maksettu", "Hylätty", "Completed", "":
             for text in rows("Maksettu", other), rows(other, "Maksettu"):
                 self.assertIn("may not mean settled", self.refusal(text, *GIRO))
         for status in "Cancelled by user", "PAYMENT_REJECTED", "In process":
