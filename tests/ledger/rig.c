@@ -9,6 +9,7 @@
 #include "ledger/rows/keys.h"
 #include "range/deadlines.h"
 #include "tests/range/harness/solo.h"
+#include "txn/safeguards.h"
 
 #define START_US (UINT64_C(1798761600) * SOLO_SECOND_US)
 #define TIMEOUT_US (10 * SOLO_SECOND_US)
@@ -226,6 +227,7 @@ static void on_written(void *ctx, const struct router_reply *reply) {
 }
 
 static void write_raw(struct txn_op op) {
+    txn_op_consent(&op);
     const struct txn_command command = {.op_count = 1, .ops = &op};
     state.open++;
     submit(NULL, &(struct router_request){ROUTER_WRITE, .command = &command}, on_written, NULL);

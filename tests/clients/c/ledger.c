@@ -117,7 +117,7 @@ Test(ledger, a_statement_has_pages_gaps_and_past_balances) {
     cr_assert(page.count == 1 && page.entries->gap && !page.cursor);
     cr_assert_str_eq(page.entries->delta, "-2");
     cr_assert_str_eq(page.closing->sum, "4");
-    OK(flotilla_balance(db, T("book"), first, 0, &balance));
+    EXPECT(flotilla_balance(db, T("book"), first, 0, &balance), FLOTILLA_INEXACT);
     cr_assert_str_eq(balance.sum, "5");
     OK(flotilla_balance(db, T("book"), flotilla_version_of_time(0), 0, &balance));
     cr_assert_str_eq(balance.sum, "0");

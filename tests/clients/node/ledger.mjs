@@ -70,7 +70,9 @@ withKeys("a statement pages both ways, and shows a gap", async ({ db, key }) => 
   assert.deepEqual(
     [page.closing, last.cursor, last.closing.sum], [undefined, undefined, WIDE + 100n]);
   assert.deepEqual(lines(await db.statement(key, { after: first.version })), all.slice(2));
-  assert.deepEqual(lines(await db.statement(key, { until: first.version, newestFirst: true })),
+  const beforeGap = { until: first.version, newestFirst: true };
+  await assert.rejects(db.statement(key, beforeGap), { name: "Inexact" });
+  assert.deepEqual(lines(await db.statement(key, { ...beforeGap, allowInexact: true })),
     [all[1], all[0]]);
   const { time } = page.entries[0];
   assert.ok(Math.abs(time - Date.now()) < 600_000);

@@ -288,7 +288,8 @@ class Permissions(unittest.TestCase):
         self.assertEqual([each[2] for each in movements(db.ledger("shop"), "ada")], ["opening"])
 
         for file in directory.glob("*.jsonl"):  # without `read`
-            command(servers, "import", file, "--certs-dir", servers.certs("loader"))
+            command(servers, "import", file, "--may-damage-ledgers",
+                    "--certs-dir", servers.certs("loader"))
         self.assertEqual(movements(db.ledger("shop"), "ada")[0][1], "fund")
 
 
