@@ -37,13 +37,19 @@ static struct router_lack next_lack(struct router *router) {
     return lack_of(CONTAINER_OF(first, const struct router_part, link));
 }
 
+/* A refusal frees all parts of its call, and others of them may wait here too. */
 void router_on_denied_key(struct router *router, struct slice key, struct slice text) {
+    struct list_node denied;
+    list_init(&denied);
     LIST_FOR_EACH_SAFE (link, &router->unrouted) {
-        struct router_part *part = CONTAINER_OF(link, struct router_part, link);
-        const struct router_lack lack = lack_of(part);
-        if (lack.kind != ROUTER_LACKS_RANGE && slice_equal(lack.key, key))
-            router_part_refuse(part, ROUTER_DENIED, text);
+        const struct router_lack lack = lack_of(CONTAINER_OF(link, struct router_part, link));
+        if (lack.kind == ROUTER_LACKS_RANGE || !slice_equal(lack.key, key)) continue;
+        list_remove(link);
+        list_push_back(&denied, link);
     }
+    while (!list_empty(&denied))
+        router_part_refuse(CONTAINER_OF(denied.next, struct router_part, link), ROUTER_DENIED,
+                           text);
 }
 
 static void ask(struct router *router) {

@@ -238,6 +238,16 @@ Test(router_map, a_denied_key_ends_only_the_calls_that_wait_for_it) {
     cr_assert_eq(wire.unanswered, 1);
 }
 
+Test(router_map, a_denied_key_ends_a_call_whose_other_parts_wait_for_the_map_too) {
+    wire_forget(2);
+    struct result *result = GET("ah", .per_range = true);
+    REPLY(TAKE(1), STALE_EPOCH, .descriptor = wire_range(1, "b", "g", 6));
+    cr_assert(wire.router->unrouted.next != wire.router->unrouted.prev);
+    router_deny_key(wire.router, SLICE_LITERAL("h"), SLICE_LITERAL("not yours"), wire.now_us);
+    ENDED(result, DENIED, "not yours");
+    cr_assert(list_empty(&wire.router->unrouted));
+}
+
 Test(router_map, a_missing_placement_is_told_from_an_incomplete_map) {
     wire_restart_empty((struct router_config){.default_timeout_us = MS});
     router_set_ranges(wire.router, NULL, 0, wire.now_us);
