@@ -3,6 +3,7 @@
 
 #include "router/coordinator/commit/commit.h"
 #include "txn/locks/fence.h"
+#include "txn/safeguards.h"
 
 static struct coordinator_client *take_over(struct router_coordinator *coordinator,
                                             struct router_call *call) {
@@ -22,8 +23,14 @@ bool router_coordinator_begin_bulk(struct router_coordinator *coordinator,
 
 /* ---- large writes ---- */
 
-/* The prewrites are the router's own requests, which may name reserved keys. */
+/* The prewrites are the router's own requests, which may name reserved keys, and which it does not
+ * judge by the safeguards. */
 static enum status check_operations(const struct txn_command *whole, struct buf *error) {
+    const struct txn_op *raw = txn_safeguards_refused_op(whole);
+    if (raw) {
+        txn_safeguards_explain(error, raw->key);
+        return STATUS_INVALID;
+    }
     enum status status = STATUS_OK;
     for (uint32_t i = 0; status == STATUS_OK && i < whole->op_count; i++) {
         const struct txn_command one = {

@@ -4,10 +4,11 @@
 #include "txn/safeguards.h"
 
 /* Nodes cannot decode consent before the cluster has the feature, so until then the router refuses
- * raw changes in their place. */
+ * raw changes in their place. A part is cut from a write that has passed, and has lost its consent
+ * since. */
 static enum router_code check_safeguards(struct router *router, const struct txn_command *command,
                                          struct buf *error) {
-    if (router_has(router, FEATURE_SAFEGUARDS)) return ROUTER_OK;
+    if (command->part || router_has(router, FEATURE_SAFEGUARDS)) return ROUTER_OK;
     const struct txn_op *raw = txn_safeguards_refused_op(command);
     if (raw) {
         txn_safeguards_explain(error, raw->key);

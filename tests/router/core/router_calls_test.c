@@ -1,4 +1,5 @@
 /* A call's life in the router: admission, frames, refusals, and what its client hears. */
+#include "router/bulk.h"
 #include "router/span_delete.h"
 #include "tests/range/harness/router_wire.h"
 #include "txn/locks/locks.h"
@@ -57,6 +58,29 @@ Test(router_calls, it_refuses_raw_changes_of_ledgers_until_nodes_can) {
     struct result *result = wire_submit(request);
     wire_ok(TAKE(1));
     ENDED(result, OK, "");
+}
+
+Test(router_calls, consent_holds_across_ranges_before_nodes_can_decode_it) {
+    struct txn_op ops[] = {
+        {.kind = TXN_OP_PUT, .key = S("@ledger:shop/x"), .may_damage_ledgers = true},
+        {.kind = TXN_OP_PUT, .key = S("h")}};
+    const struct txn_command write = {.request_id = S("id"), .op_count = 2, .ops = ops};
+    router_set_cluster_version(wire.router, feature_version(FEATURE_SAFEGUARDS) - 1);
+    const struct result *result = SUBMIT(.op = ROUTER_WRITE, .command = &write);
+    cr_assert(!result->done, "%s", result->text);
+    cr_assert_eq(wire.sent_count, 2);
+}
+
+Test(router_calls, a_large_write_is_judged_by_all_its_operations) {
+    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = S("0")},
+                           {.kind = TXN_OP_PUT, .key = S("@ledger:shop/x")}};
+    const struct txn_command write = {.request_id = S("id"), .op_count = 2, .ops = ops};
+    const struct slice cut = S("1");
+    struct router_request request = {.op = ROUTER_WRITE, .command = &write};
+    router_request_set_cuts(&request, &cut, 1);
+    router_set_cluster_version(wire.router, feature_version(FEATURE_SAFEGUARDS) - 1);
+    ENDED(wire_submit(request), INVALID, "may_damage_ledgers");
+    NOTHING_SENT();
 }
 
 Test(router_calls, a_change_without_time_is_not_sent) {
