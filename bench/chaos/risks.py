@@ -54,9 +54,12 @@ def delete_without_end(world: World) -> None:
 
 def replace_keys(world: World) -> None:
     pair, key = world.pair, f"quota/{world.new_id('user')}"
+    file = pair.new_path("quotas").with_suffix(".csv")
+    file.write_text(f"key,value\n{key},500\n")
     pair.primary.db.put(key, "700")
     pair.backed_up()
     pair.primary.db.put(key, "900")
+    refused(world, "--overwrite", "import", file)
     refused(world, "--overwrite", "restore", "--from", pair.backup.url, "--prefix", key)
     values = [row.value for row in pair.primary.db.scan(key) if row.key == key.encode()]
     Rule.CONSENT.require(values == [b"900"], f"{key} was 900, and has become {values}")
@@ -77,7 +80,7 @@ def take_some(world: World) -> None:
         risk(world)
 
 
-@act("delete-span", "restore", "admin node drain", "backup run")
+@act("delete-span", "import", "restore", "admin node drain", "backup run")
 def take_every_risk(world: World) -> None:
     for risk in ALL:
         risk(world)
