@@ -279,14 +279,14 @@ struct flotilla_write_options {
     /* Up to 64 bytes; default: a random one. For 24 hours a write under one id is done once at
      * most. A code other than OK and REFUSED says nothing about earlier calls with that id. */
     struct flotilla_bytes request_id;
-    /* Up to 256 bytes, in place of the request id. It holds whatever a repeat looks like: that
-     * changes nothing, and gets the first outcome. Only a repeat settles UNKNOWN. It needs cluster
-     * version 6, and flotilla_write_with_lease takes none. */
+    /* Up to 256 bytes, in place of the request id. A repeat changes nothing, and gets the first
+     * outcome. One with other operations is REFUSED as a MISMATCH. Only a repeat settles UNKNOWN.
+     * It needs cluster version 6, and flotilla_write_with_lease takes none. */
     struct flotilla_bytes idempotency_key;
     struct flotilla_bytes
         result; /* up to 1,024 bytes, stored under that key if the write is done */
-    /* Give one of these two with that key. Another request under it is then REFUSED as a MISMATCH,
-     * instead of getting the first one's outcome. They need cluster version 7. */
+    /* With that key, either of these two is compared in place of the operations. They need cluster
+     * version 7. */
     struct flotilla_bytes fingerprint; /* up to 1,024 bytes that say what is asked for */
     uint64_t same_steps; /* if true, a repeat must have the same guards and operations */
     /* With that key: the key of one of the operations, such as the payer's account. The outcome is
