@@ -15,11 +15,19 @@
 #define MEMORY_HALVINGS_MIN 3U
 #define PATH_RUN_KEYS 16U /* of the runs along a random path */
 #define MIDDLE_DIGITS 3U
+/* A *large* row has more than this share of `run_bytes`. A long run ends behind so many of them, or
+ * after so many times `run_bytes` in other rows. A piece may have so many long runs. */
+#define LARGE_ROW_SHARE 4U
+#define LONG_RUN_LARGE_ROWS 8U
+#define LONG_RUN_SMALL_RUNS 16U
+#define PIECE_LONG_RUNS_MAX 16U
 
 /* The keys at the start of a piece that have been read. */
 struct run {
     struct storage_sample_size live;
-    uint64_t stored_bytes; /* of all the rows that it has passed */
+    uint64_t stored_bytes;            /* of all the rows that it has passed */
+    uint64_t large_rows, large_bytes; /* among those */
+    bool is_long;
     struct buf first_live; /* empty: it has none */
     struct buf next;       /* the first key behind it; empty: it covers its piece */
 };
@@ -39,6 +47,7 @@ struct sampler {
     struct buf target, other; /* scratch */
     struct prng prng;
     uint64_t steps;
+    bool has_large;    /* it has met a large row, so all runs are long */
     bool has_advanced; /* a piece is done with */
     bool has_live;     /* one of those had live rows */
     struct buf *resume;
@@ -106,6 +115,11 @@ static bool pass_key(struct sampler *sampler, struct run *run) {
         const uint64_t row_bytes =
             storage_iterator_key(sampler->rows).len + storage_iterator_value(sampler->rows).len;
         run->stored_bytes += row_bytes;
+        if (row_bytes > sampler->sample->run_bytes / LARGE_ROW_SHARE) {
+            run->large_rows++;
+            run->large_bytes += row_bytes;
+            sampler->has_large = true;
+        }
         if (key_bytes < sampler->sample->run_bytes) {
             storage_iterator_next(sampler->rows);
             has_row = arrive(sampler, 1);
@@ -121,21 +135,33 @@ static bool pass_key(struct sampler *sampler, struct run *run) {
     return has_row;
 }
 
+static bool is_complete(const struct sampler *sampler, const struct run *run, bool has_its_keys) {
+    const struct storage_sample *sample = sampler->sample;
+    if (run->live.bytes >= sample->grain_bytes) return true;
+    if (!run->is_long) return has_its_keys || run->stored_bytes >= sample->run_bytes;
+    return run->large_rows >= LONG_RUN_LARGE_ROWS ||
+           run->stored_bytes - run->large_bytes >= LONG_RUN_SMALL_RUNS * sample->run_bytes;
+}
+
 /* The sampler stands on the piece's first row. */
 static void read_run(struct sampler *sampler, struct piece *piece, uint64_t keys_max) {
     struct run *run = &piece->run;
     run->live = (struct storage_sample_size){0};
-    run->stored_bytes = 0;
+    run->stored_bytes = run->large_rows = run->large_bytes = 0;
     buf_clear(&run->first_live);
     buf_clear(&run->next);
     for (uint64_t keys = 1; pass_key(sampler, run); keys++) {
         if (slice_compare(slice_from_buf(&sampler->key), slice_from_buf(&piece->last)) > 0) return;
-        if (keys < keys_max && run->stored_bytes < sampler->sample->run_bytes &&
-            run->live.bytes < sampler->sample->grain_bytes)
-            continue;
+        run->is_long = sampler->has_large;
+        if (!is_complete(sampler, run, keys >= keys_max)) continue;
         buf_assign(&run->next, slice_from_buf(&sampler->key));
         return;
     }
+}
+
+static void read_from_first(struct sampler *sampler, struct piece *piece, uint64_t keys_max) {
+    if (seek(sampler, encoded(&sampler->target, slice_from_buf(&piece->first))))
+        read_run(sampler, piece, keys_max);
 }
 
 /* ---- halving ---- */
@@ -206,10 +232,8 @@ static bool halve(struct sampler *sampler, struct piece *left, struct piece *rig
     if (!seek(sampler, middle)) return false;
     buf_assign(&right->first, slice_from_buf(&sampler->key));
     read_run(sampler, right, run_keys_max);
-    if (slice_compare(slice_from_buf(&left->run.next), slice_from_buf(&left->last)) > 0) {
-        if (!seek(sampler, encoded(&sampler->target, slice_from_buf(&left->first)))) return false;
-        read_run(sampler, left, run_keys_max);
-    }
+    if (slice_compare(slice_from_buf(&left->run.next), slice_from_buf(&left->last)) > 0)
+        read_from_first(sampler, left, run_keys_max);
     return sampler->status == STATUS_OK;
 }
 
@@ -333,9 +357,7 @@ static void tell_path(struct sampler *sampler, struct piece *piece) {
 static void take_off_run(struct sampler *sampler, struct piece *piece) {
     tell_runs(sampler, piece, 1);
     buf_assign(&piece->first, slice_from_buf(&piece->run.next));
-    if (!has_ended(sampler) &&
-        seek(sampler, encoded(&sampler->target, slice_from_buf(&piece->first))))
-        read_run(sampler, piece, UINT64_MAX);
+    if (!has_ended(sampler)) read_from_first(sampler, piece, UINT64_MAX);
 }
 
 /* How far a piece is from the whole span. */
@@ -357,7 +379,7 @@ static bool is_coarse(struct sampler *sampler, const struct piece *piece, double
     const uint64_t live_bytes =
         piece->run.live.rows > 0 ? scaled(piece->run.live.bytes, runs) : stored_bytes / DEAD_SHARE;
     return level.halvings < DISK_HALVINGS_MIN || live_bytes > sample->grain_bytes ||
-           stored_bytes > PIECE_RUNS_MAX * sample->run_bytes ||
+           (stored_bytes > PIECE_RUNS_MAX * sample->run_bytes && runs > PIECE_LONG_RUNS_MAX) ||
            (runs <= SMALL_RUNS && ends_in_memory(sampler, piece));
 }
 
@@ -385,6 +407,10 @@ static void halve_next(struct sampler *sampler, struct waiting *waiting) {
 
 static void step(struct sampler *sampler, struct waiting *waiting) {
     struct piece *piece = &waiting->pieces[waiting->count - 1];
+    if (!is_read(piece) && sampler->has_large && !piece->run.is_long) {
+        read_from_first(sampler, piece, UINT64_MAX);
+        return;
+    }
     const double runs = is_read(piece) ? 1 : runs_in(sampler, piece);
     if (runs == 0 && sampler->sample->grain_bytes != STORAGE_SAMPLE_WHOLE) {
         take_off_run(sampler, piece);

@@ -5,6 +5,9 @@
  * count. Rows that are only in memory have no size on the disk; such a piece is halved further
  * along one random path, and each halving doubles what lies at its end (Knuth 1975).
  *
+ * A few large rows would fill a run, and hide how many small ones lie between them. So once the
+ * sample has met a large row, its runs are *long*, and pass several of those.
+ *
  * 1. A piece is named by a key that is live at the timestamp and lies in the span. Keys ascend.
  * 2. A piece counts the rows from its key up to the next piece's. A span that one run covers is
  *    counted exactly.

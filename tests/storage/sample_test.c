@@ -162,18 +162,27 @@ static void delete_rows(struct harness *harness, const char *prefix, uint32_t co
     write_batch(harness);
 }
 
+static struct storage_sample whole_of(const char *start, const char *end) {
+    return (struct storage_sample){.start = TEXT(start),
+                                   .end = TEXT(end),
+                                   .at = MVCC_TS_MAX,
+                                   .grain_bytes = STORAGE_SAMPLE_WHOLE,
+                                   .run_bytes = RUN_BYTES,
+                                   .steps_max = UINT32_MAX};
+}
+
+static void expect_within_half(struct storage_sample_size size, struct storage_sample_size truth) {
+    cr_assert(2 * size.bytes < 3 * truth.bytes && 2 * truth.bytes < 3 * size.bytes,
+              "%" PRIu64 " bytes for %" PRIu64, size.bytes, truth.bytes);
+    cr_assert(2 * size.rows < 3 * truth.rows && 2 * truth.rows < 3 * size.rows,
+              "%" PRIu64 " rows for %" PRIu64, size.rows, truth.rows);
+}
+
 static void expect_close(struct harness *harness, const char *start, const char *end) {
-    struct storage_sample sample = {.start = TEXT(start),
-                                    .end = TEXT(end),
-                                    .at = MVCC_TS_MAX,
-                                    .grain_bytes = STORAGE_SAMPLE_WHOLE,
-                                    .run_bytes = RUN_BYTES,
-                                    .steps_max = UINT32_MAX};
+    struct storage_sample sample = whole_of(start, end);
     const struct storage_sample_size truth = truth_of(harness, &sample);
     const struct tally whole = sample_all(harness, sample, UINT32_MAX);
-    cr_assert(2 * whole.size.bytes < 3 * truth.bytes && 2 * truth.bytes < 3 * whole.size.bytes,
-              "from %s: %" PRIu64 " bytes for %" PRIu64, start, whole.size.bytes, truth.bytes);
-    cr_assert(2 * whole.size.rows < 3 * truth.rows && 2 * truth.rows < 3 * whole.size.rows);
+    expect_within_half(whole.size, truth);
     cr_assert_lt(whole.steps, truth.rows / 4);
     sample.grain_bytes = truth.bytes / 64;
     sample.steps_max = 1000;
@@ -216,6 +225,44 @@ Test(storage_sample, rows_in_memory_count_beside_a_few_on_the_disk) {
     write_rows(&harness, "log/1", 8000, 2, &prng);
     expect_close(&harness, "a", "d");
     expect_close(&harness, "l", "m");
+    harness_done(&harness);
+}
+
+/* One row in so many is large: the first of its group, the last, or any. */
+static void write_groups(struct harness *harness, const char *prefix, uint32_t group, uint32_t at,
+                         struct prng *prng) {
+    enum { LARGE_ROWS = 400, LARGE_WORDS = 8000 };
+    static uint64_t value[LARGE_WORDS];
+    char key[32];
+    for (uint32_t i = 0; i < LARGE_ROWS * group; i++) {
+        const bool is_large = at < group ? i % group == at : prng_below(prng, group) == 0;
+        const size_t words = is_large ? LARGE_WORDS : 2;
+        for (size_t word = 0; word < words; word++)
+            value[word] = prng_next(prng);
+        (void)snprintf(key, sizeof(key), "%s%04u/%03u", prefix, i / group, i % group); /* fits */
+        mvcc_put(harness->batch, TEXT(key), 1, slice_make(value, words * sizeof(*value)));
+        if (i % 1000 == 999) write_batch(harness);
+    }
+    write_batch(harness);
+}
+
+Test(storage_sample, small_rows_between_large_ones_count) {
+    static const struct {
+        const char *start, *end;
+        uint32_t group, at;
+    } spans[] = {{"a", "b", 50, 0}, {"b", "c", 50, 49}, {"c", "d", 50, 50}, {"d", "e", 500, 250}};
+    struct harness harness;
+    struct prng prng;
+    prng_init(&prng, 1);
+    harness_init(&harness, ENGINE_ROCKSDB);
+    for (size_t i = 0; i < sizeof(spans) / sizeof(*spans); i++) {
+        write_groups(&harness, spans[i].start, spans[i].group, spans[i].at, &prng);
+        const struct storage_sample sample = whole_of(spans[i].start, spans[i].end);
+        const struct storage_sample_size truth = truth_of(&harness, &sample);
+        expect_within_half(sample_all(&harness, sample, UINT32_MAX).size, truth);
+        harness_reopen(&harness);
+        expect_within_half(sample_all(&harness, sample, UINT32_MAX).size, truth);
+    }
     harness_done(&harness);
 }
 
