@@ -450,8 +450,7 @@ void placement_view_page(struct placement_view *view, const struct placement_ran
         struct placement_slice slice = pieces_of(view, placement_view_range(view, query->range_id));
         at = slice.first;
         last = slice.end;
-    }
-    if (query->before) {
+    } else if (query->before) {
         last = last_before(spans, query->start) + 1;
         if (last > spans->count) last = spans->count;
         at = first_that_fits(spans, last, limit);

@@ -261,6 +261,19 @@ Test(placement_view, pages_begin_with_what_is_asked_for) {
     cr_assert_eq(page(&by_id).range_count, 0);
 }
 
+/* Nobody checks whether a user may ask by the key of such a query, which could spell out a bound.
+ */
+Test(placement_view, a_question_about_one_range_ignores_the_key) {
+    learn_letters(20);
+    struct placement_ranges_query query = {
+        .range_id = 17, .start = SLICE_LITERAL("cc"), .before = true};
+    cr_assert_eq(page(&query).range_count, 1);
+    query.range_id = 2;
+    query.limit = 1;
+    cr_assert_eq(page(&query).range_count, 1);
+    cr_assert_not(page(&query).more);
+}
+
 /* Who has the map as it was is told what is new: ranges, and leaders. */
 Test(placement_view, pages_can_have_only_what_changed) {
     learn_letters(20);
