@@ -1,14 +1,15 @@
 #!/usr/bin/python3
 """Nodes that are told to stop hand their leaders over: to one that stays, or, when all stop at once,
-not for longer than it takes to see that nobody stays."""
+not for longer than it takes to see that nobody stays. Only one node at a time is drained by hand."""
 
 import re
 import signal
 import sys
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import cluster
-from cluster import Cluster, wait_until
+from cluster import Cluster, run, wait_until
 
 RANGES = 8
 
@@ -49,6 +50,27 @@ class Drain(unittest.TestCase):
             for node in leaving:
                 self.assertRegex(node.log(), r"drained node=\d leaders_kept=0")
             wait_until("node 3 has won every range", lambda: last_leaders(c) == [3] * RANGES)
+
+    def test_a_second_drain_needs_force_and_fails_the_check(self):
+        with new_cluster() as c, ThreadPoolExecutor() as pool:
+            def admin(*arguments):
+                code, out, err = run(["admin", *arguments, "--placement", c.placement_address])
+                return code, " ".join((out + err).split())
+
+            def await_health():
+                wait_until("the check passes", lambda: admin("status", "--check")[0] == 0)
+
+            c.admin("schedulers", "resume", "drain")
+            answers = list(pool.map(lambda node_id: admin("node", "drain", node_id), (1, 2)))
+            self.assertEqual(sorted(code for code, _ in answers), [0, 1], answers)
+            first, second = (1, 2) if answers[0][0] == 0 else (2, 1)
+            self.assertIn(f"node undrain {first}`, or give --force", answers[second - 1][1])
+            await_health()
+            c.admin("node", "drain", second, "--force")
+            wait_until("it is a problem", lambda: "undrain all but one" in admin("status")[1])
+            self.assertEqual(admin("status", "--check")[0], 1)
+            c.admin("node", "undrain", first)
+            await_health()
 
 
 def main():
