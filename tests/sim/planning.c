@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "placement/driver.h"
 #include "raft/membership/id_set.h"
 #include "tests/memory_engine/memory_engine.h"
@@ -56,6 +57,30 @@ static bool knows_state(const struct sim_member *leader, const struct sim_node *
     return !known || known->state == wanted_state(node);
 }
 
+static bool is_up(const struct placement_driver *driver, uint64_t node_id) {
+    const struct placement_node *node = placement_state_node(&driver->state, node_id);
+    return !node || node->state == PLACEMENT_NODE_UP || node->state == PLACEMENT_NODE_GONE;
+}
+
+/* After an unforced drain, no range needs this node together with others that are leaving. */
+static void check_drain(const struct placement_driver *driver, uint64_t node_id) {
+    for (uint32_t i = 0; i < driver->view.spans.count; i++) {
+        const struct placement_descriptor *range = &driver->view.spans.pieces[i]->descriptor;
+        uint32_t voters = 0;
+        uint32_t leaving = 0;
+        bool votes = false;
+        for (uint32_t j = 0; !range->joint && j < range->replica_count; j++) {
+            const uint64_t id = range->replicas[j].node_id;
+            if (range->replicas[j].role == PLACEMENT_LEARNER) continue;
+            voters++;
+            votes |= id == node_id;
+            leaving += id == node_id || !is_up(driver, id);
+        }
+        ASSERT(!votes || leaving == 1 || voters - leaving > voters / 2);
+    }
+}
+
+/* People force a drain that is refused. */
 static void set_state(struct sim_member *leader, struct sim_node *node) {
     static const char *const names[] = {"up", "draining", "removing", "forgotten"};
     char id[24];
@@ -63,11 +88,17 @@ static void set_state(struct sim_member *leader, struct sim_node *node) {
     struct placement_admin_request request = {.what = PLACEMENT_ADMIN_NODE_SET,
                                               .node = slice_from_text(id),
                                               .key = SLICE_LITERAL("state"),
-                                              .value = slice_from_text(names[wanted_state(node)]),
-                                              .force =
-                                                  wanted_state(node) == PLACEMENT_NODE_DRAINING};
-    placement_driver_admin(leader->driver, &request, sim_host_now_us(&leader->host), on_state_set,
-                           node);
+                                              .value = slice_from_text(names[wanted_state(node)])};
+    struct placement_driver *driver = leader->driver;
+    const uint64_t now_us = sim_host_now_us(&leader->host);
+    const uint32_t proposed = driver->admin_waits.count;
+    placement_driver_admin(driver, &request, now_us, on_state_set, node);
+    if (wanted_state(node) != PLACEMENT_NODE_DRAINING) return;
+    request.force = driver->admin_waits.count <= proposed;
+    if (request.force)
+        placement_driver_admin(driver, &request, now_us, on_state_set, node);
+    else
+        check_drain(driver, node->node_id);
 }
 
 /* ---- members ---- */
