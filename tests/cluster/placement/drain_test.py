@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Nodes that are told to stop hand their leaders over: to one that stays, or, when all stop at once,
-not for longer than it takes to see that nobody stays. Only one node at a time is drained by hand."""
+"""Nodes that are told to stop hand their leaders over: to one that stays, or, when all stop at
+once, not for longer than it takes to see that nobody stays. Drains by hand go one at a time."""
 
 import re
 import signal
