@@ -348,8 +348,9 @@ static void tell_runs(struct sampler *sampler, const struct piece *piece, double
 
 static void tell_path(struct sampler *sampler, struct piece *piece) {
     struct buf key = buf_from_slice(slice_from_buf(&piece->run.first_live));
+    const struct storage_sample_size seen = piece->run.live; /* the path may miss all live rows */
     const struct storage_sample_size size = follow_path(sampler, piece, &key);
-    tell(sampler, &key, size);
+    tell(sampler, &key, size.rows > seen.rows ? size : seen);
     buf_done(&key);
 }
 

@@ -266,6 +266,16 @@ Test(storage_sample, small_rows_between_large_ones_count) {
     harness_done(&harness);
 }
 
+Test(storage_sample, live_rows_before_many_deleted_keys_in_memory_are_found) {
+    struct harness harness;
+    harness_init(&harness, ENGINE_ROCKSDB);
+    write_rows(&harness, "queue/", 5000, 1, NULL);
+    delete_rows(&harness, "queue/", 5000, 2);
+    write_rows(&harness, "queue/", 100, 3, NULL);
+    cr_assert_gt(sample_all(&harness, whole_of("q", "r"), UINT32_MAX).size.rows, 0);
+    harness_done(&harness);
+}
+
 Test(storage_sample, live_rows_behind_many_deleted_keys_are_found) {
     enum { ROWS = 8000, GRAIN_BYTES = 100000 };
     struct harness harness;
