@@ -119,9 +119,9 @@ struct router_once {
     struct slice key;
     struct slice result; /* stored if the write is done */
     /* At most one of these, since cluster version 7. A repeat is MISMATCH unless both runs have the
-     * same fingerprint, or both ask for the same steps and have them, or both have neither. Two
-     * writes with neither must have the same operations, if the first ran at cluster version 11 or
-     * later. That does not hold for attempts, nor for a repeat that has no operation. */
+     * same fingerprint, or both ask for the same steps and have them, or both have neither. With
+     * neither, a repeat must have the same operations if the first ran at cluster version 11 or
+     * later, unless that repeat is an attempt or has no operation. */
     struct slice fingerprint;
     bool same_steps;
     /* Not empty: the key of one of the operations, at which the outcome is kept (once/scoped.h).

@@ -426,13 +426,13 @@ static struct slice digest_of(const struct router_once *once, const struct txn_c
     return slice_make(digest, ROUTER_ONCE_DIGEST_BYTES);
 }
 
-/* A repeat without operations claims nothing, and only asks for the first outcome. Any router
- * compares, also one that has not heard of cluster version 11 yet. */
+/* A transaction's repeat may rightly write something else. A repeat without operations only asks
+ * for the first outcome. Any router compares, also before it has heard of cluster version 11. */
 static void bind_to_operations(struct run *run, const struct router_request *request) {
     const struct txn_command *command = request->command;
     const uint64_t given = request->once->operations;
     const uint64_t checksum = given ? given : router_once_checksum(command->ops, command->op_count);
-    if (given || command->op_count > 0) run->operations = checksum;
+    if (!run->own.attempt && (given || command->op_count > 0)) run->operations = checksum;
     if (router_has(run->router, FEATURE_COMPARED_OPERATIONS)) run->own.operations = checksum;
 }
 
@@ -463,7 +463,7 @@ static struct run *run_new(struct router *router, const struct router_request *r
         .digest = digest_of(once, &steps, arena),
         .label = arena_copy(arena, once->label),
         .result = arena_copy(arena, once->result)};
-    if (!attempt && !router_once_has_digest(once)) bind_to_operations(run, request);
+    if (!router_once_has_digest(once)) bind_to_operations(run, request);
     run->told.label = run->own.label;
     run->guard_count = command->guard_count;
     run->explain = once->explain;

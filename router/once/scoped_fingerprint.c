@@ -53,10 +53,11 @@ struct router_scoped_fingerprint router_scoped_fingerprint_of(const struct route
     struct router_scoped_fingerprint own = {
         .digest = digest_of(request->once, &steps),
         .steps = (uint16_t)(txn_command_fingerprint_of(&steps) % STEPS_MODULUS),
+        .is_attempt = is_attempt,
         .plaintext = plaintext};
     if (is_attempt && feature_is_on(FEATURE_COMPARED_OPERATIONS, cluster_version))
         own.nonce = nonce_of(&command);
-    if (!is_attempt && !router_once_has_digest(request->once))
+    if (!router_once_has_digest(request->once))
         own.operations = router_once_checksum(command.ops, command.op_count);
     arena_done(&arena);
     return own;
@@ -68,7 +69,7 @@ uint64_t router_scoped_fingerprint_encode(const struct router_scoped_fingerprint
     const uint64_t steps = 1 + (own->steps + own->nonce) % STEPS_MODULUS;
     if (own->operations == 0 || !feature_is_on(FEATURE_COMPARED_OPERATIONS, cluster_version))
         return own->digest << DIGEST_SHIFT | plaintext | steps;
-    ASSERT(own->digest == 0 && own->nonce == 0);
+    ASSERT_CMP(own->digest, ==, 0);
     const uint64_t operations = own->operations >> OPERATIONS_SHIFT << OPERATIONS_SHIFT;
     return operations | steps << DIGEST_SHIFT | plaintext | STEPS_MASK;
 }
@@ -82,8 +83,7 @@ enum router_scoped_match router_scoped_compare(const struct router_scoped_finger
     const uint64_t stored = first->fingerprint;
     const bool is_by_operations = (stored & STEPS_MASK) == STEPS_MASK;
     if (own->digest != (is_by_operations ? 0 : stored >> DIGEST_SHIFT)) return SCOPED_MISMATCH;
-    if (is_by_operations && own->operations != 0 &&
-        (own->operations ^ stored) >> OPERATIONS_SHIFT != 0)
+    if (is_by_operations && !own->is_attempt && (own->operations ^ stored) >> OPERATIONS_SHIFT != 0)
         return SCOPED_MISMATCH;
     const uint64_t steps = (is_by_operations ? stored >> DIGEST_SHIFT : stored) & STEPS_MASK;
     const uint64_t nonce = (steps - 1 + STEPS_MODULUS - own->steps) % STEPS_MODULUS;

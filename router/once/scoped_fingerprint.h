@@ -5,11 +5,11 @@
  *                    or SHA-256('s' ‖ encoded steps), or 0 with neither
  *                  bits 0 to 14: 1 + (the checksum of the steps + a nonce) modulo 0x7ffe
  *   by operations  bits 31 to 63: the upper bits of router_once_checksum
- *                  bits 16 to 30: 1 + the checksum of the steps modulo 0x7ffe
+ *                  bits 16 to 30: as bits 0 to 14 of the first form
  *                  bits 0 to 14: all set
  *
  * In both, bit 15 says that the run had no user, and that its server accepted plaintext. From
- * cluster version 11, a write that has no digest takes the second form, and an attempt of a
+ * cluster version 11, a run that has no digest takes the second form, and an attempt of a
  * transaction has a nonce from 1 to 127. Any other nonce is 0.
  *
  * A *fence* tells of no run: a user has the key, and plaintext runs must stay out. Threads: any. */
@@ -23,8 +23,9 @@
 
 struct router_scoped_fingerprint {
     uint64_t digest;
-    uint64_t operations; /* 0: they are not compared */
+    uint64_t operations; /* 0: it has a digest */
     uint16_t steps, nonce;
+    bool is_attempt; /* as a repeat, it may have other operations */
     bool plaintext;
 };
 

@@ -127,7 +127,8 @@ Test(repeats, a_transaction_may_write_something_else) {
         run(&once, attempt(i ? "first" : "other first", 50));
         expect_replay(run(&once, attempt("same", 50)), false);
         expect_replay(run(&once, attempt("second", 500)), true);
-        expect_replay(run(&once, credit(500)), true);
+        expect_replay(run(&once, credit(50)), false);
+        expect_mismatch(run(&once, credit(500)), "done");
     }
     cr_assert_str_eq(rig_get("a"), "200");
 }

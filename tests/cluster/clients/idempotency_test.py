@@ -94,7 +94,8 @@ class Keys(unittest.TestCase):
         self.assertEqual((first.state, first.replayed), (first.COMMITTED, False))
         self.assertEqual((again.state, again.version, again.replayed, again.result),
                          (first.COMMITTED, first.version, True, b"declined"))
-        self.assertEqual(self.write(b"declined", add(b"poor", -50)).result, b"declined")
+        self.assertEqual(self.write(b"declined", add(b"poor", -50)).refusal,
+                         self.kv.REFUSAL_MISMATCH)
         self.assertEqual(self.get(b"poor"), b"")
 
     def test_a_conflict_is_not_recorded(self):

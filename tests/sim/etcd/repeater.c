@@ -145,9 +145,9 @@ static void hear(const struct run *run, const struct router_reply *reply) {
                    txn_result_text(verdict.result));
 }
 
-/* No two runs have the same operations, which count between writes without a fingerprint. */
+/* No two runs have the same operations, which count if a write repeats without a fingerprint. */
 static bool is_mismatch(const struct run *run, const struct run *decider) {
-    const bool compares = run->fingerprint == 0 && run->form < ATTEMPT && decider->form < ATTEMPT;
+    const bool compares = run->fingerprint == 0 && run->form < ATTEMPT;
     return run->fingerprint != decider->fingerprint || (compares && run != decider);
 }
 

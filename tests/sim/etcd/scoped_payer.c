@@ -218,7 +218,7 @@ static bool explains_payment(const struct run *first, const int64_t changes[ACCO
     int64_t amount = result == TXN_DONE ? first->number + 1 : 0;
     uint32_t mismatched = 0;
     for (const struct run *run = payer->runs; run < payer->runs + RUNS; run++) {
-        const bool compares = run->fingerprint == 0 && !run->is_attempt && !first->is_attempt;
+        const bool compares = run->fingerprint == 0 && !run->is_attempt;
         if (run->fingerprint != first->fingerprint || (compares && run != first))
             mismatched |= 1U << run->number;
     }
