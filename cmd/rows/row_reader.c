@@ -121,7 +121,7 @@ static enum status take_end(struct row_reader *reader, const struct export_frame
     if (frame->cuts_ledger)
         return refuse(error, "the export begins or ends inside a ledger, and a part of one would "
                              "book transfers twice; export all of it, with --prefix @ledger:NAME/");
-    reader->as_of = frame->as_of;
+    if (reader->as_of == 0 || frame->as_of < reader->as_of) reader->as_of = frame->as_of;
     reader->state = ROW_BEHIND_EXPORT;
     return STATUS_NOT_FOUND;
 }

@@ -54,7 +54,7 @@ struct row_reader {
     struct line_reader lines;
     struct csv_table table;
     struct export_tally tally; /* since the last header */
-    uint64_t as_of;            /* that the last trailer has stated; 0: none */
+    uint64_t as_of;            /* the earliest that a trailer has stated; 0: none */
     bool knows_encoding;
     bool has_met_lease; /* in a row of etcd */
     bool keeps_base64;  /* the first document is a row of etcd */

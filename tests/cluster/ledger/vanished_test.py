@@ -91,6 +91,16 @@ class Vanished(Books):
         self.go_back(self.advised(command(self.servers, "import", file, code=1)))
         self.assertTrue(self.shop.transfer("later", PAYMENT).replayed)
 
+    def test_an_import_that_is_joined_with_a_later_export(self) -> None:
+        self.begin("joined")
+        file, later = self.servers.path("joined.jsonl"), self.servers.path("later.jsonl")
+        command(self.servers, "export", "--prefix", "@ledger:joined/", "--to", file)
+        self.shop.transfer("later", PAYMENT)
+        command(self.servers, "export", "--prefix", "now", "--to", later)
+        Path(file).write_bytes(Path(file).read_bytes() + Path(later).read_bytes())
+        self.delete()
+        self.advised(command(self.servers, "import", file, code=1))
+
     def test_a_restore_beside_another_ledger(self) -> None:
         fill(self.db.ledger("pair-a"))
         self.begin("pair-b")
