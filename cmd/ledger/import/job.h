@@ -175,10 +175,12 @@ int import_count_as_new(struct import_job *job); /* in place of the trial */
 int import_open_accounts(struct import_job *job);
 int import_write_transfers(struct import_job *job);
 
-/* ---- trace.c, for load.c ---- */
+/* ---- trace.c, for load.c and restated.c ---- */
 
 /* The trial. It waits for unfinished imports of the same accounts, and fails if one stays. */
 int import_try_in_turn(struct import_job *job);
+/* After the trial: whether an unfinished run had set out to write this transfer. */
+bool import_is_resumed(const struct import_job *job, uint64_t number);
 int import_begin_trace(struct import_job *job); /* before the first account is opened */
 int import_end_trace(struct import_job *job);   /* once the ledger has all transfers */
 

@@ -1,7 +1,8 @@
 /* Refuses a file that seems to be the correction of an earlier one. An account takes no entry
  * before its newest, so only the day of its first new transfer can be booked twice. A file that
  * overlaps an earlier one, or is run again, has all the account's transfers of that day. A
- * correction lacks the wrong ones. A file that overlaps none may begin later on that day. */
+ * correction lacks the wrong ones. A file that overlaps none may begin later on that day. What an
+ * unfinished run had set out to write was judged by that run, before it overlapped itself. */
 #include "base/memory.h"
 #include "cmd/ledger/import/job.h"
 #include "cmd/moment.h"
@@ -46,8 +47,9 @@ static int take_transfer(void *ctx, const struct import_transfer *transfer, uint
         if (day->is_found) continue;
         day->is_found = !import_job_is_there(search->job, number);
         day->overlaps |= !day->is_found;
-        day->is_suspect =
-            day->is_found && account->exists && !is_beyond_doubt(file, account->node.key);
+        day->is_suspect = day->is_found && account->exists &&
+                          !is_beyond_doubt(file, account->node.key) &&
+                          !import_is_resumed(search->job, number);
     }
     return CMD_OK;
 }

@@ -12,10 +12,16 @@
 
 #define LOOK_US 200000U
 
+/* Some transfers of the run, by their numbers. */
+struct stretch {
+    uint64_t first, count;
+};
+
 struct import_trace {
     struct ledger_imports others;   /* those that the run does not cover */
     struct ledger_import_trace own; /* its count is 0 if the ledger has all transfers */
     uint64_t covered[LEDGER_TRACES_MAX];
+    struct stretch resumed[LEDGER_TRACES_MAX]; /* what each of those has */
     uint32_t covered_count;
 };
 
@@ -26,6 +32,7 @@ struct pass {
     struct import_trace *trace;
     struct ledger_import_trace since_first_new;
     struct ledger_import_trace seen[LEDGER_TRACES_MAX]; /* of each other trace, since its first */
+    uint64_t first_seen[LEDGER_TRACES_MAX];             /* the number of that first */
     bool *is_named;                                     /* by the accounts' numbers */
 };
 
@@ -51,6 +58,7 @@ static int take_transfer(void *ctx, const struct import_transfer *transfer, uint
     const struct ledger_transfer *content = &transfer->content;
     for (uint32_t i = 0; i < others->count; i++) {
         struct ledger_import_trace *seen = &pass->seen[i];
+        if (seen->count == 0) pass->first_seen[i] = number;
         if (seen->count > 0 ? seen->count < others->traces[i].count
                             : checksum64(content->id) == others->traces[i].first)
             extend(seen, content);
@@ -81,9 +89,12 @@ static int describe(const struct import_job *job) {
     const int exit_code = import_job_each_transfer(job, take_transfer, &pass);
     if (trace->own.count > 0) trace->own.accounts = named_accounts(&pass);
     memory_free(pass.is_named);
-    for (uint32_t i = 0; i < trace->others.count; i++)
-        if (pass.seen[i].count > 0 && pass.seen[i].digest == trace->others.traces[i].digest)
-            trace->covered[trace->covered_count++] = pass.seen[i].digest;
+    for (uint32_t i = 0; i < trace->others.count; i++) {
+        const struct ledger_import_trace *seen = &pass.seen[i];
+        if (seen->count == 0 || seen->digest != trace->others.traces[i].digest) continue;
+        trace->resumed[trace->covered_count] = (struct stretch){pass.first_seen[i], seen->count};
+        trace->covered[trace->covered_count++] = seen->digest;
+    }
     for (uint32_t i = 0; i < trace->covered_count; i++)
         ledger_imports_remove(&trace->others, trace->covered[i]);
     return exit_code;
@@ -169,6 +180,14 @@ int import_try_in_turn(struct import_job *job) {
         if (exit_code == CMD_OK) exit_code = try_once(job);
     }
     return exit_code;
+}
+
+bool import_is_resumed(const struct import_job *job, uint64_t number) {
+    for (uint32_t i = 0; job->trace && i < job->trace->covered_count; i++) {
+        const struct stretch resumed = job->trace->resumed[i];
+        if (number >= resumed.first && number - resumed.first < resumed.count) return true;
+    }
+    return false;
 }
 
 /* ---- around the writes ---- */

@@ -153,6 +153,16 @@ class Unfinished(unittest.TestCase):
         told = self.ledger("import", self.file(2023), *GIRO, "--seal")
         self.assertIn("imported 0 transfers", told)
 
+    def test_a_repeat_that_goes_on_in_a_shared_day_needs_no_consent(self) -> None:
+        morning, evening = self.directory / "morning.csv", self.directory / "evening.csv"
+        morning.write_text("date,amount\n2023-01-01 09:00Z,1.00\n")
+        evening.write_text("date,amount\n" + "".join(
+            f"2023-01-01 {18 + row // 60}:{row % 60:02}Z,1.00\n" for row in range(ROWS)))
+        self.ledger("import", str(morning), *GIRO)
+        self.stop_import(str(evening))
+        self.ledger("import", str(evening), *GIRO, "--seal")
+        self.assertEqual(self.giro(), (ROWS + 1) * 100)
+
     def test_a_late_batch_does_not_land_after_a_discard_or_a_drop(self) -> None:
         for command in "discard", "drop":
             with self.subTest(command):
