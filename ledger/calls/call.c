@@ -174,7 +174,8 @@ static void fail_as_paused(struct ledger_call *call, struct slice text) {
 }
 
 void ledger_call_paused(struct ledger_call *call) {
-    fail_as_paused(call, SLICE_LITERAL("the ledger is paused; `flotilla admin status` says why"));
+    fail_as_paused(call, SLICE_LITERAL("the ledger is paused, and `flotilla admin status` says "
+                                       "why, or it was dropped"));
 }
 
 /* ---- keys ---- */

@@ -171,8 +171,12 @@ class Repairs(unittest.TestCase):
     def test_a_dropped_name_stays_closed_and_disturbs_no_copy(self) -> None:
         shop, file = self.filled("shut"), self.servers.path("shut.jsonl")
         self.assertIn("stays closed", self.ledger("drop", "shut", "--yes"))
-        with self.assertRaises(flotilla.Error):
-            shop.open("ada", "EUR", timeout=0.3)
+
+        def is_told_of_drop() -> bool:
+            with self.assertRaises(flotilla.Error) as refused:
+                shop.open("ada", "EUR", timeout=0.3)
+            return "was dropped" in str(refused.exception)
+        cluster.wait_until("a call is told of the drop", is_told_of_drop)
         self.expect_paused({})
         command(self.servers, "export", "--prefix", "@ledger:shut/", "--to", file)
         command(self.servers, "import", file)
