@@ -59,7 +59,7 @@ static struct flotilla_element element_of(struct part part, struct buf *storage)
 
 static enum status pack_key(struct json_row *row, struct buf *error) {
     struct buf storage[JSON_KEY_PARTS_MAX] = {0};
-    struct flotilla_element elements[JSON_KEY_PARTS_MAX];
+    struct flotilla_element elements[JSON_KEY_PARTS_MAX] = {0};
     const uint32_t count = row->leading_count + 1;
     for (uint32_t i = 0; i < count; i++)
         elements[i] = element_of(part_of(row, i), &storage[i]);
