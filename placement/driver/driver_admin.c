@@ -14,6 +14,7 @@
 #include "placement/report/admin_ranges.h"
 #include "placement/report/isolated.h"
 #include "placement/report/status_print.h"
+#include "placement/report/weakening.h"
 #include "placement/service/service.h"
 #include "placement/state/backup.h"
 #include "placement/state/policy.h"
@@ -370,10 +371,21 @@ static enum status check_kept_lead(struct placement_driver *driver, uint64_t mem
     return STATUS_INVALID;
 }
 
+static enum status check_levels(struct placement_driver *driver, struct slice value) {
+    const struct placement_option_set *options = &driver->state.options;
+    const struct placement_text_change levels = {
+        placement_options_get(options, SLICE_LITERAL("levels")), value};
+    enum status status = STATUS_OK;
+    for (uint32_t i = 0; i < options->rule_count && status == STATUS_OK; i++)
+        status = placement_check_levels(&options->rules[i].rule, levels, &driver->text);
+    return status;
+}
+
 /* The value has passed placement_settings_check. */
 static enum status check_cluster(struct placement_driver *driver, const struct setting_row *setting,
                                  struct slice value) {
     uint64_t number;
+    if (setting->kind == SETTING_LEVELS) return check_levels(driver, value);
     if (!setting_parse(setting, value, &number)) return STATUS_OK; /* empty, or schedulers */
     if (strcmp(setting->name, SETTING_KEEP_LEAD) == 0) return check_kept_lead(driver, number);
     if (feature_version(setting->feature) == CLUSTER_VERSION_FIRST ||

@@ -275,14 +275,28 @@ static bool names_level(const struct placement_rule *rule, struct slice level) {
            placement_label(rule->leader_in, level).len > 0;
 }
 
+enum status placement_check_levels(const struct placement_rule *rule,
+                                   struct placement_text_change levels, struct buf *why) {
+    const struct slice fallback = slice_from_text(setting_named(SLICE_LITERAL("levels"))->fallback);
+    const struct slice kept = levels.will_be.len > 0 ? levels.will_be : fallback;
+    for (struct slice rest = levels.was.len > 0 ? levels.was : fallback; rest.len > 0;) {
+        const struct slice level = slice_next_item(&rest);
+        if (placement_list_has(kept, level) || !names_level(rule, level)) continue;
+        buf_printf(why, "the rule of ");
+        say_span(span_of(rule), why);
+        buf_printf(why,
+                   " names the level %.*s, and would not hold without it: keep that level, or "
+                   "change the rule first with `flotilla admin rules set`",
+                   TEXT(level));
+        return STATUS_INVALID;
+    }
+    return STATUS_OK;
+}
+
 /* A node without the label `host` is on the host of its address. */
 static void weigh_lost_level(const struct placement_layout *layout, struct slice level,
                              struct placement_weakening *weakening) {
     weakening->drops_a_part = true;
-    for (size_t i = 0; i < layout->rule_count; i++)
-        if (names_level(&layout->rules[i], level))
-            buf_printf(endanger(weakening, "the rule of", span_of(&layout->rules[i])),
-                       " names the level %.*s, and that part of it no longer holds\n", TEXT(level));
     if (!is_in_use(layout, level)) return;
     weakening->endangers_data = true;
     buf_printf(&weakening->sentences, "replicas may share a %.*s\n", TEXT(level));

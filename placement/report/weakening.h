@@ -40,6 +40,11 @@ uint32_t placement_layout_replicas_in(const struct placement_layout *layout,
 /* Appends `["a", "b"): 5 replicas, led in zone=a`. */
 void placement_say_rule(const struct placement_rule *rule, struct buf *text);
 
+/* INVALID, with a sentence: the change of the setting `levels` drops a level that the rule names.
+ * An empty value is the default. */
+enum status placement_check_levels(const struct placement_rule *rule,
+                                   struct placement_text_change levels, struct buf *why) MUST_CHECK;
+
 /* Each adds to `weakening`. A change that placement will refuse for its span or its form weakens
  * nothing. */
 
@@ -55,7 +60,7 @@ void placement_weigh_rule_within(const struct placement_layout *layout,
 void placement_weigh_labels(const struct placement_layout *layout,
                             struct placement_text_change labels,
                             struct placement_weakening *weakening);
-/* An empty value is the default. For `levels` it reads the layout's rules and labels. */
+/* An empty value is the default. For `levels` it reads the layout's labels. */
 void placement_weigh_setting(const struct placement_layout *layout, struct slice key,
                              struct placement_text_change value,
                              struct placement_weakening *weakening);

@@ -110,6 +110,16 @@ static bool amend_levels(struct admin_asker *asker, struct slice in_force, struc
     return status == STATUS_OK;
 }
 
+/* Placement refuses it too, but only after the person has been asked for consent. */
+static bool keeps_rules(struct admin_asker *asker, const struct placement_layout *layout,
+                        struct placement_text_change levels) {
+    buf_clear(&asker->text);
+    for (size_t i = 0; i < layout->rule_count; i++)
+        if (placement_check_levels(&layout->rules[i], levels, &asker->text) != STATUS_OK)
+            return false;
+    return true;
+}
+
 static int prepare_setting(const void *ctx, struct admin_asker *asker,
                            struct admin_replacement *replacement) {
     const struct assignment *assignment = ctx;
@@ -137,6 +147,9 @@ static int prepare_setting(const void *ctx, struct admin_asker *asker,
     if (assignment->keep &&
         !amend_levels(asker, was.len > 0 ? was : fallback, arena, &request->value))
         return CMD_USAGE;
+    if (slice_equal(key, LEVELS_KEY) &&
+        !keeps_rules(asker, &layout, (struct placement_text_change){was, request->value}))
+        return CMD_FAILED;
     const struct slice on_nodes = admin_unescaped(arena, answer, "longest_on_nodes");
     if (on_nodes.len > 0 && request->value.len > 0) was = on_nodes;
     say_value(was, fallback, &replacement->was);

@@ -83,13 +83,23 @@ class Weakening(unittest.TestCase):
         for window in "20m", "1h", "":
             self.admin("settings", "set", "request-window", window)
 
+    def test_no_consent_drops_a_level_that_a_rule_names(self):
+        self.admin("rules", "set", "--prefix", "a/", "--replicas-in", "region=eu")
+        for words in ["zone,host"], ["zone,host", "--yes"], ["--keep", "region-", "--yes"]:
+            error = self.admin("settings", "set", "levels", *words, code=1)
+            self.assertIn("change the rule first", error)
+            self.assertNotIn("--yes", error)
+        self.admin("rules", "set", "--prefix", "a/", "--keep", "--replicas-in", "", "--yes")
+        self.admin("settings", "set", "levels", "zone,host", "--yes")
+
     def test_a_person_is_asked(self):
         self.admin("rules", "set", "--prefix", "a/", "--replicas", 5, "--replicas-in", "region=eu")
-        for words in (["rules", "set", "--prefix", "a/", "--replicas", 0],
-                      ["node", "label", 1, "zone=a"], ["settings", "set", "levels", "zone,host"]):
+        for level, words in (("region", ["rules", "set", "--prefix", "a/", "--replicas", 0]),
+                             ("region", ["node", "label", 1, "zone=a"]),
+                             ("zone", ["settings", "set", "levels", "region,host"])):
             with self.at_terminal(*words) as terminal:
                 self.assertRegex(terminal.expect("[y/N]"),
-                                 "(?s)was: .*will be: .*WARNING: .*region")
+                                 f"(?s)was: .*will be: .*WARNING: .*{level}")
                 terminal.type("\n")
                 self.assertEqual(terminal.finish()[0], 1)
         self.assertEqual((len(self.rules()), self.labels()), (1, "region=eu,zone=a"))

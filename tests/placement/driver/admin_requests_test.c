@@ -153,6 +153,8 @@ Test(placement_admin_requests, rules_are_checked_before_they_enter_the_log) {
     for (size_t i = 0; i < COUNT(good); i++)
         cr_assert_eq(ASK(RULE_SET, .rule = good[i]), STATUS_OK, "rule %zu", i);
     cr_assert_eq(ASK(SETTING_SET, .key = TEXT("levels"), .value = too_long), STATUS_INVALID);
+    cr_assert_eq(ASK(SETTING_SET, .key = TEXT("levels"), .value = longest), STATUS_INVALID);
+    cr_assert_eq(ASK(RULE_SET, .rule.start = good[3].start), STATUS_OK, "it names a level");
     cr_assert_eq(ASK(SETTING_SET, .key = TEXT("levels"), .value = longest), STATUS_OK);
     cr_assert_eq(ASK(SCHEDULER_SET, .key = TEXT("none")), STATUS_INVALID);
     cr_assert_eq(ASK(SCHEDULER_SET, .key = TEXT("hot,cold")), STATUS_INVALID);

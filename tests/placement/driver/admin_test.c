@@ -252,6 +252,32 @@ Test(placement_admin, rules_are_checked_and_listed) {
     cr_expect_eq(ask(&request), STATUS_MISMATCH, "there is none to end");
 }
 
+static enum status set_levels(const char *levels) {
+    return ask(&(struct placement_admin_request){.what = PLACEMENT_ADMIN_SETTING_SET,
+                                                 .key = SLICE_LITERAL("levels"),
+                                                 .value = slice_from_text(levels)});
+}
+
+Test(placement_admin, a_level_stays_while_a_rule_names_it) {
+    const struct placement_rule rules[] = {
+        {.replicas = 3, .replicas_in = SLICE_LITERAL("country=de")},
+        {.replicas = 3, .leader_in = SLICE_LITERAL("country=de")},
+        {.replicas = 3, .spread_over = SLICE_LITERAL("country")}};
+    struct placement_admin_request request = {.what = PLACEMENT_ADMIN_RULE_SET};
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        request.rule = rules[i];
+        cr_assert_eq(set_levels("country,zone,host"), STATUS_OK);
+        cr_assert_eq(ask(&request), STATUS_OK);
+        cr_expect_eq(set_levels("zone,host"), STATUS_INVALID);
+        cr_expect(strstr(answer.text, "names the level country"), "%s", answer.text);
+        cr_expect_eq(set_levels(""), STATUS_INVALID, "the default lacks it");
+        cr_expect_eq(set_levels("region,country"), STATUS_OK);
+    }
+    request.rule = (struct placement_rule){0};
+    cr_assert_eq(ask(&request), STATUS_OK);
+    cr_expect_eq(set_levels(""), STATUS_OK);
+}
+
 /* No member could read the entry: a lone one would stop, and again at each start. */
 Test(placement_admin, a_label_that_is_too_long_stays_out_of_the_log) {
     uint8_t label[PLACEMENT_LABELS_BYTES_MAX + 1] = "zone=";

@@ -160,9 +160,6 @@ Test(placement_weakening, labels_matter_if_a_rule_or_a_level_relies_on_them) {
 }
 
 Test(placement_weakening, settings) {
-    cr_expect(expect_text("levels", "", "zone,host",
-                          "the rule of [\"b\", \"d\") names the level region, and that part of it "
-                          "no longer holds\n"));
     cr_expect(expect_text("levels", "zone,row", "row", "replicas may share a zone\n"));
     cr_expect_not(expect_text("levels", "zone,row", "", ""));
     cr_expect_not(expect_text("paused", "hot", "repair",
