@@ -7,6 +7,9 @@
  * `scan` is there while the first scan runs. Afterwards a sink that has offsets keeps it, with
  * BACKUP_FEED_OFFSET_KEY. Releases up to 0.7.0 take a sum for the hash of another sink: they repeat
  * an unfinished scan, and otherwise ignore it.
+ *
+ * If the sink spreads keys over partitions, the sum also has BACKUP_FEED_PARTITIONED, and the key
+ * begins with their number, a u32.
  */
 #ifndef FLOTILLA_BACKUP_FEED_DEFINITION_H
 #define FLOTILLA_BACKUP_FEED_DEFINITION_H
@@ -18,6 +21,7 @@
 #define BACKUP_FEED_PREFIX_BYTES_MAX 512u
 #define BACKUP_FEED_SINK_BYTES_MAX 500u
 #define BACKUP_FEED_OFFSET_KEY "offset"
+#define BACKUP_FEED_PARTITIONED (UINT64_C(1) << 49)
 
 _Static_assert(BACKUP_FEED_PREFIX_BYTES_MAX + BACKUP_FEED_SINK_BYTES_MAX + 6 <=
                    HISTORY_HOLD_NOTE_BYTES_MAX,

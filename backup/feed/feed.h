@@ -27,6 +27,11 @@
     "; run `flotilla feed drop %s --forget`, and begin again with --scan; the sink and the " \
     "consumer's copy must start empty"
 
+/* A format, which takes the old and the new number. */
+#define BACKUP_FEED_PARTITIONS_ADVICE                                                            \
+    "the number of partitions has changed from %u to %u, so a key's new changes could overtake " \
+    "its old ones; let the consumers read all that was delivered, then add --new-sink once"
+
 struct backup_feed;
 
 /* What it points to must outlive the feed. */
@@ -37,6 +42,7 @@ struct backup_feed_config {
     const char *name;
     struct backup_feed_definition definition;
     struct slice sink_id; /* tells sinks of the same name apart; may be empty */
+    uint32_t partitions;  /* over which the sink spreads the keys; 0: it does not */
     uint64_t owner;       /* random, not 0 */
     uint64_t after_ts;    /* where a new feed begins; 0: now. An existing one ignores it. */
     uint64_t lifetime_ms; /* of the hold; 0: the default */

@@ -6,6 +6,16 @@
 
 #define COPIES_POLL_US 100000U
 
+_Static_assert(BACKUP_FEED_PARTITIONED > BACKUP_SINK_LOST, "the flag is no part of an offset");
+
+/* What a note says of this run's sink. */
+struct sink_progress {
+    bool is_known; /* otherwise the rest is zero */
+    uint64_t offset;
+    uint32_t partitions;
+    struct slice scan_key;
+};
+
 void backup_position_init(struct backup_position *position,
                           const struct backup_feed_config *config) {
     *position = (struct backup_position){.config = config, .op = CONTROL_LIST};
@@ -36,6 +46,31 @@ bool backup_position_is_stored(const struct backup_position *position) {
            position->stored_steps == position->scan_steps;
 }
 
+static bool continues_in_sink(const struct backup_feed_config *config,
+                              const struct backup_feed_definition *stored) {
+    return !config->new_sink && slice_equal(stored->sink, config->definition.sink);
+}
+
+static struct sink_progress read_progress(const struct backup_feed_config *config,
+                                          const struct backup_feed_definition *stored) {
+    const uint64_t sum = stored->scan_sink - checksum64(config->sink_id);
+    const uint64_t offset = sum & ~BACKUP_FEED_PARTITIONED;
+    struct decoder in = decoder_make(stored->scan_key);
+    const uint32_t partitions = sum & BACKUP_FEED_PARTITIONED ? decode_u32(&in) : 0;
+    if (!continues_in_sink(config, stored) || stored->scan_key.len == 0 || in.failed ||
+        offset > BACKUP_SINK_LOST)
+        return (struct sink_progress){0};
+    return (struct sink_progress){true, offset, partitions, slice_make(in.at, decoder_left(&in))};
+}
+
+static enum status check_partitions(const struct backup_feed_config *config,
+                                    const struct backup_feed_definition *stored, struct buf *text) {
+    const uint32_t partitions = read_progress(config, stored).partitions;
+    if (partitions == 0 || partitions == config->partitions) return STATUS_OK;
+    buf_printf(text, BACKUP_FEED_PARTITIONS_ADVICE, partitions, config->partitions);
+    return STATUS_INVALID;
+}
+
 static enum status check_definition(const struct backup_feed_config *config,
                                     const struct history_hold *hold, struct buf *text) {
     const struct backup_feed_definition *ours = &config->definition;
@@ -61,7 +96,7 @@ static enum status check_definition(const struct backup_feed_config *config,
     }
     const bool same_name = slice_equal(stored.sink, ours->sink);
     if (same_name && !backup_feed_owner_has_other_sink(hold->owner, config->sink_id))
-        return STATUS_OK;
+        return check_partitions(config, &stored, text);
     if (hold->progress_ts == 0 || config->new_sink) return STATUS_OK;
     buf_printf(text, "feed %s delivers to ", config->name);
     table_quote(stored.sink, text);
@@ -107,17 +142,17 @@ static void take_sink_progress(struct backup_position *position, const struct hi
     const struct backup_feed_config *config = position->config;
     struct backup_feed_definition stored;
     if (!backup_feed_definition_decode(hold->note, &stored)) return;
-    const uint64_t offset = stored.scan_sink - checksum64(config->sink_id);
-    const bool continues = !config->new_sink && slice_equal(stored.sink, config->definition.sink);
-    const bool is_known = continues && stored.scan_key.len > 0 && offset <= BACKUP_SINK_LOST;
-    if (is_known) position->sink_offset = offset;
+    const struct sink_progress progress = read_progress(config, &stored);
+    if (progress.is_known) position->sink_offset = progress.offset;
     if (hold->progress_ts > 0) {
-        if (continues && !is_known) position->sink_offset = 1; /* it has taken a mark */
+        if (continues_in_sink(config, &stored) && !progress.is_known)
+            position->sink_offset = 1; /* it has taken a mark */
         return;
     }
-    if (is_known && !slice_equal(stored.scan_key, SLICE_LITERAL(BACKUP_FEED_OFFSET_KEY)))
-        buf_assign(&position->scan_key, stored.scan_key);
-    position->has_stale_scan = stored.scan_key.len > position->scan_key.len;
+    const bool resumes =
+        progress.is_known && !slice_equal(progress.scan_key, SLICE_LITERAL(BACKUP_FEED_OFFSET_KEY));
+    if (resumes) buf_assign(&position->scan_key, progress.scan_key);
+    position->has_stale_scan = !resumes && stored.scan_key.len > 0;
 }
 
 static enum status take_hold(struct backup_position *position, const struct control_reply *reply) {
@@ -213,6 +248,13 @@ static struct control_request next_request(struct backup_position *position) {
     else if (position->stores_scan && position->sink_offset > 0)
         definition.scan_key = SLICE_LITERAL(BACKUP_FEED_OFFSET_KEY);
     definition.scan_sink = checksum64(position->config->sink_id) + position->sink_offset;
+    struct buf key = {0};
+    if (position->config->partitions > 0 && definition.scan_key.len > 0) {
+        encode_u32(&key, position->config->partitions);
+        buf_append(&key, definition.scan_key);
+        definition.scan_key = slice_from_buf(&key);
+        definition.scan_sink += BACKUP_FEED_PARTITIONED;
+    }
     const bool breaks = position->break_note != BACKUP_UNBROKEN;
     if (breaks && position->sink_offset != BACKUP_SINK_LOST)
         backup_feed_definition_break(&definition);
@@ -220,6 +262,7 @@ static struct control_request next_request(struct backup_position *position) {
     /* A new sink counts only once it has taken a mark. */
     if (acquires || scans || breaks || position->delivered_ts > 0)
         backup_feed_definition_encode(&position->note, &definition);
+    buf_done(&key);
     hold.note = slice_from_buf(&position->note);
     return (struct control_request){.op = position->op, .hold = hold};
 }

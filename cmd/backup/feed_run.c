@@ -202,6 +202,7 @@ static int open_sink(struct run *run) {
         if (status != STATUS_OK) return common_exit_code(status);
         buf_printf(&run->sink_id, "Kafka cluster ");
         buf_append(&run->sink_id, backup_kafka_cluster_id(writer));
+        run->config.partitions = backup_kafka_partitions(writer);
     } else if (backup_output_open(style, &job->error, &writer) != STATUS_OK) {
         return CMD_USAGE;
     }

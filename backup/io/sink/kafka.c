@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <netdb.h>
 
+#include "backup/feed/feed.h"
 #include "backup/io/sink/kafka_library.h"
 #include "base/assert.h"
 #include "base/clock.h"
@@ -20,6 +21,7 @@
 #define OTHER_CLUSTER RD_KAFKA_RESP_ERR__CONFLICT
 #define TRUNCATED RD_KAFKA_RESP_ERR__PARTITION_EOF
 #define EXPOSED RD_KAFKA_RESP_ERR__NOT_CONFIGURED
+#define REPARTITIONED RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS
 
 /* What has become of the producer's first message to a partition. */
 enum first_message { FIRST_UNSENT, FIRST_SENT, FIRST_STORED };
@@ -40,6 +42,7 @@ struct kafka {
     size_t batch_bytes_max; /* SIZE_MAX until the topic refuses a batch */
     struct buf cluster_id;
     int32_t partition_count;
+    int32_t key_partitions; /* that count at the start; 0 with `ordered` */
     struct buf line;
     struct buf trouble; /* the library's last complaint */
     bool login_refused; /* since `trouble` was last empty */
@@ -205,6 +208,8 @@ static bool read_metadata(struct kafka *kafka) {
         return false;
     }
     kafka->partition_count = count;
+    if (kafka->key_partitions > 0 && count != kafka->key_partitions && !kafka->failure.code)
+        kafka->failure.code = REPARTITIONED;
     check_cluster_id(kafka);
     return true;
 }
@@ -351,7 +356,11 @@ static enum status write_batch(struct backup_writer *self, const struct backup_f
     }
     if (kafka->failure.code == TRUNCATED) return explain_truncation(kafka, error);
     if (kafka->failure.code == EXPOSED) return refuse_plaintext(error);
-    explain(kafka, error);
+    if (kafka->failure.code == REPARTITIONED)
+        buf_printf(error, BACKUP_FEED_PARTITIONS_ADVICE, (uint32_t)kafka->key_partitions,
+                   (uint32_t)kafka->partition_count);
+    else
+        explain(kafka, error);
     return STATUS_IO;
 }
 
@@ -406,6 +415,7 @@ enum status backup_kafka_open(const struct backup_kafka_config *config, struct b
     if (status == STATUS_OK) status = configure(kafka, error);
     if (status == STATUS_OK) status = start_producer(kafka, error);
     if (status == STATUS_OK) status = find_topic(kafka, error);
+    if (!config->ordered) kafka->key_partitions = kafka->partition_count;
     if (status == STATUS_OK)
         *ret_writer = &kafka->writer;
     else
@@ -415,4 +425,8 @@ enum status backup_kafka_open(const struct backup_kafka_config *config, struct b
 
 struct slice backup_kafka_cluster_id(struct backup_writer *writer) {
     return slice_from_buf(&CONTAINER_OF(writer, struct kafka, writer)->cluster_id);
+}
+
+uint32_t backup_kafka_partitions(struct backup_writer *writer) {
+    return (uint32_t)CONTAINER_OF(writer, struct kafka, writer)->key_partitions;
 }

@@ -8,7 +8,8 @@
  * 3. A write counts only while the brokers report the cluster id that they had at the start.
  * 4. The sink's offset is the end of partition 0, which gets each mark first. A message that lands
  *    below the offset shows that the topic was replaced or truncated, and no mark follows it.
- * 5. Without TLS or consent, it connects only to loopback, whatever addresses the brokers name. */
+ * 5. Without TLS or consent, it connects only to loopback, whatever addresses the brokers name.
+ * 6. A key stays in its partition: the writer fails once it sees another number of partitions. */
 #ifndef FLOTILLA_BACKUP_IO_SINK_KAFKA_H
 #define FLOTILLA_BACKUP_IO_SINK_KAFKA_H
 
@@ -30,5 +31,7 @@ enum status backup_kafka_open(const struct backup_kafka_config *config, struct b
                               struct backup_writer **ret_writer) MUST_CHECK;
 /* Valid until the writer is closed. Empty if the brokers report none. */
 struct slice backup_kafka_cluster_id(struct backup_writer *writer);
+/* Over how many partitions it spreads the keys. 0: all go to partition 0. */
+uint32_t backup_kafka_partitions(struct backup_writer *writer);
 
 #endif

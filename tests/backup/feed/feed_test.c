@@ -299,6 +299,23 @@ Test(feed, the_sinks_offset_outlasts_a_run_during_the_scan_and_after_it) {
     cr_assert_eq(world.batch->sink_offset, 9);
 }
 
+Test(feed, another_number_of_partitions_is_refused_during_the_scan_and_after_it) {
+    world.config.partitions = 3;
+    world.config.sink->offset = 7;
+    deliver_first_page();
+    world.config.partitions = 4;
+    start();
+    expect_end(STATUS_INVALID, "from 3 to 4");
+    world.config.partitions = 3;
+    start();
+    answer_scan("b2", "");
+    cr_assert_eq(world.batch->sink_offset, 7);
+    acknowledge(1, 10);
+    world.config.partitions = 4;
+    start();
+    expect_end(STATUS_INVALID, "from 3 to 4");
+}
+
 /* As for a feed of release 0.7.0. */
 Test(feed, a_sink_without_a_stored_offset_has_at_least_a_mark) {
     start_following();

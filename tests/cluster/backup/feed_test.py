@@ -367,6 +367,31 @@ class Feeds(unittest.TestCase):
             self.assertNotIn("resolved", broker.lines[-1])
             broker.lines.clear()
 
+    def test_added_partitions_stop_every_run(self):
+        broker, arguments = self.strict_kafka()
+        self.write(a="1")
+        self.once(*arguments)
+        feed = self.launch(*arguments)
+        broker.partitions = 2
+        self.expect_end(feed, 1, "from 1 to 2")
+        self.write(a="2")
+        count = len(broker.lines)
+        self.assertIn("--new-sink", self.once(*arguments, code=2))
+        self.assertEqual(len(broker.lines), count)
+        self.once(*arguments, "--new-sink")
+        self.once(*arguments)
+        self.assertIn("2", [line.get("value") for line in broker.lines])
+
+    def test_added_partitions_do_not_stop_an_ordered_feed(self):
+        broker, arguments = self.strict_kafka()
+        self.once(*arguments, "--ordered")
+        broker.partitions = 2
+        feed = self.launch(*arguments, "--ordered")
+        broker.partitions = 3
+        cluster.wait_until("the new partition has a mark",
+                           lambda: any(key[0] == 2 for key in list(broker.next_sequences)))
+        self.assertIsNone(feed.poll())
+
     def test_files_are_private_unless_they_are_shared(self):
         self.addCleanup(os.umask, os.umask(0o022))
         for options, mode in ([], 0o600), (["--share-files"], 0o644):

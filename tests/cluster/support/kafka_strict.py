@@ -71,14 +71,14 @@ class Connection(socketserver.StreamRequestHandler):
 
 
 class Broker(socketserver.ThreadingTCPServer):
-    """The topic has one partition, whose messages are in `lines`."""
+    """The messages of all the topic's partitions are in `lines`, and share their offsets."""
     daemon_threads = True
 
     def __init__(self, host="127.0.0.1"):
         super().__init__((host, 0), Connection)
         self.url = f"kafka://{host}:{self.server_address[1]}/{TOPIC}"
         self.advertised, self.has_topic = self.server_address, True
-        self.cluster_id, self.limit = "first", 1 << 20
+        self.cluster_id, self.limit, self.partitions = "first", 1 << 20, 1
         self.stumbles_at = None  # the batch, from 1, that it refuses while it forgets all producers
         self.lines, self.next_sequences = [], {}
         self.batches, self.producers = itertools.count(1), itertools.count(1)
@@ -107,23 +107,24 @@ class Broker(socketserver.ThreadingTCPServer):
         request.skip_string()
         request.unpack(">hii")  # acks, timeout, count of topics
         request.skip_string()
-        request.unpack(">iii")  # count of partitions, partition, size
+        _, partition, _ = request.unpack(">iii")  # count of partitions, partition, size
         offset = len(self.lines)
-        error = self.append(request.read())
+        error = self.append(partition, request.read())
         return (struct.pack(">i", 1) + string(TOPIC)
-                + struct.pack(">iihqqi", 1, 0, error, offset, -1, 0))
+                + struct.pack(">iihqqi", 1, partition, error, offset, -1, 0))
 
     def metadata(self):
         host, port = self.advertised
         one = broker_id = struct.pack(">i", 1)
         broker = broker_id + string(host) + struct.pack(">ih", port, -1)
-        partition = bytes(6) + broker_id + 2 * (one + broker_id)  # leader, replicas, those in sync
-        topic = bytes(2) + string(TOPIC) + bytes(1) + one + partition
+        holders = broker_id + 2 * (one + broker_id)  # leader, replicas, those in sync
+        topic = bytes(2) + string(TOPIC) + struct.pack(">xi", self.partitions)
+        topic += b"".join(struct.pack(">hi", 0, i) + holders for i in range(self.partitions))
         if not self.has_topic:
             topic = struct.pack(">h", UNKNOWN_TOPIC) + string(TOPIC) + bytes(5)
         return one + broker + string(self.cluster_id) + broker_id + one + topic
 
-    def append(self, batch):
+    def append(self, partition, batch):
         if next(self.batches) == self.stumbles_at:
             self.next_sequences.clear()
             time.sleep(0.1)  # a slow refusal, so that the next batch is under way
@@ -132,8 +133,8 @@ class Broker(socketserver.ThreadingTCPServer):
             return TOO_LARGE
         fields = Fields(batch[PRODUCER_OFFSET:])
         producer, epoch, sequence, count = fields.unpack(">qhii")
-        if self.next_sequences.get((producer, epoch), sequence) != sequence:
+        if self.next_sequences.get((partition, producer, epoch), sequence) != sequence:
             return OUT_OF_ORDER
-        self.next_sequences[producer, epoch] = sequence + count
+        self.next_sequences[partition, producer, epoch] = sequence + count
         self.lines += [json.loads(fields.record_value()) for _ in range(count)]
         return 0
