@@ -15,6 +15,7 @@
 #include "rpc/security/tls/pem.h"
 
 #define YEAR_S (INT64_C(365) * 86400)
+#define DRILL_MARK "drill"         /* in operator/ */
 #define CERTIFICATE_S (2 * YEAR_S) /* so that a yearly renewal may be late */
 #define PLACEMENT_PORT "7001"
 #define NODE_PORT "7101"
@@ -279,6 +280,16 @@ static void refuse_other_authority(struct setup *setup, const char *folder) {
         setup_text(setup, "%s is not the primary's CA: name a new folder for the standby", ca_dir));
 }
 
+/* The CA of any other folder may be valid in production. */
+static void mark_drill(struct setup *setup, const char *folder) {
+    make_folder(setup, folder);
+    if (setup->is_new && !pem_file_exists(folder, "ca")) add(setup, folder, DRILL_MARK, "");
+    if (!pem_file_exists(folder, DRILL_MARK))
+        setup_fail(setup, STATUS_INVALID,
+                   "--drill-of: this folder was not written for a drill, so its certificates may "
+                   "be valid in production; name a new folder");
+}
+
 /* ---- the operator's folder ---- */
 
 /* The password protects nothing, as tls.key lies beside the file. Some browsers need one. */
@@ -318,6 +329,7 @@ static void share_authority(struct setup *setup, const char *folder, const char 
 static void open_authority(struct setup *setup, const char *folder) {
     const char *ca_dir = setup_text(setup, "%s/ca", folder);
     add(setup, setup->directory, SETUP_HOST_LIST, "");
+    if (setup->is_drill) mark_drill(setup, folder);
     if (setup->is_new && setup->primary_ca) share_authority(setup, folder, ca_dir);
     if (setup->is_new && !setup->primary_ca) add_key(setup, folder, "ca", NULL);
     if (!pem_file_exists(ca_dir, AUTHORITY_FILE_KEY))
@@ -351,7 +363,7 @@ static void write_operator(struct setup *setup, const char *folder) {
 void setup_write_folders(struct setup *setup) {
     const char *folder = setup_text(setup, "%s/operator", setup->directory);
     refuse_other_target(setup, "backup", setup->backup, "--backup");
-    refuse_other_target(setup, "standby", setup->followed, "--standby-of");
+    refuse_other_target(setup, "standby", setup->followed, setup_standby_flag(setup));
     refuse_followed_target(setup);
     refuse_other_authority(setup, folder);
     open_authority(setup, folder);

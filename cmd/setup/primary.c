@@ -7,8 +7,13 @@
 
 #define KEY_FOLDER "key-file: /etc/flotilla/certs/backup-main/"
 
+const char *setup_standby_flag(const struct setup *setup) {
+    return setup->is_drill ? "--drill-of" : "--standby-of";
+}
+
 static void refuse(struct setup *setup, const char *sentence) {
-    setup_fail(setup, STATUS_INVALID, setup_text(setup, "--standby-of: %s", sentence));
+    setup_fail(setup, STATUS_INVALID,
+               setup_text(setup, "%s: %s", setup_standby_flag(setup), sentence));
 }
 
 static bool has_key(const char *line, const char *key) {
@@ -54,9 +59,17 @@ void setup_refuse_primary_hosts(struct setup *setup) {
     }
 }
 
-void setup_read_primary(struct setup *setup, const char *folder) {
+static void find_authority(struct setup *setup, const char *folder) {
     char absolute[PATH_MAX];
     const char *ca_dir = setup_text(setup, "%s/operator/ca", folder);
+    if (pem_file_exists(ca_dir, AUTHORITY_FILE_KEY) && realpath(ca_dir, absolute))
+        setup->primary_ca = setup_text(setup, "%s", absolute);
+    else
+        refuse(setup,
+               setup_text(setup, "the primary's CA is missing from %s: put it back", ca_dir));
+}
+
+void setup_read_primary(struct setup *setup, const char *folder) {
     if (!pem_file_exists(folder, SETUP_HOST_LIST)) {
         refuse(setup, setup_text(setup,
                                  "give the folder that `flotilla setup` has written for the "
@@ -64,12 +77,8 @@ void setup_read_primary(struct setup *setup, const char *folder) {
                                  folder));
         return;
     }
-    if (!pem_file_exists(ca_dir, AUTHORITY_FILE_KEY) || !realpath(ca_dir, absolute)) {
-        refuse(setup,
-               setup_text(setup, "the primary's CA is missing from %s: put it back", ca_dir));
-        return;
-    }
-    setup->primary_ca = setup_text(setup, "%s", absolute);
+    if (!setup->is_drill) find_authority(setup, folder);
+    if (setup->status) return;
     char *hosts = setup_read_text(setup, folder, SETUP_HOST_LIST);
     setup->primary_hosts = setup_text(setup, "\n%s", hosts);
     const char *host_folder = setup_text(setup, "%s/host-%s", folder, strsep(&hosts, "\n"));

@@ -21,7 +21,7 @@
 
 struct setup_options {
     struct config_list operands;
-    char *backup, *s3_endpoint, *s3_region, *s3_credentials_file, *standby_of;
+    char *backup, *s3_endpoint, *s3_region, *s3_credentials_file, *standby_of, *drill_of;
     char *backup_keep, *backup_key_file;
     bool diff, update, insecure_endpoint;
 };
@@ -197,17 +197,24 @@ static void describe_terms(struct setup *setup, const struct setup_options *opti
     setup_read_key(setup, options->backup_key_file);
 }
 
-static void describe_standby(struct setup *setup, const struct setup_options *options) {
+static void describe_standby(struct setup *setup, const struct setup_options *options,
+                             const struct command_args *args) {
+    const bool is_standby = options->standby_of[0] || common_is_given_empty(args, "--standby-of");
+    setup->is_drill = options->drill_of[0] || common_is_given_empty(args, "--drill-of");
+    if (!is_standby && !setup->is_drill) return;
+    const char *folder = is_standby ? options->standby_of : options->drill_of;
     char own[PATH_MAX];
     char primary[PATH_MAX];
-    if (setup->backup)
+    if (is_standby && setup->is_drill)
+        refuse(setup, "give either --standby-of or --drill-of");
+    else if (setup->backup)
         refuse(setup,
                "a standby takes no backups: leave out --backup, and add it after a promotion");
-    else if (realpath(options->operands.items[0].text, own) &&
-             realpath(options->standby_of, primary) && strcmp(own, primary) == 0)
+    else if (realpath(options->operands.items[0].text, own) && realpath(folder, primary) &&
+             strcmp(own, primary) == 0)
         refuse(setup, "a cluster cannot be its own standby: name a new folder first");
     else
-        setup_read_primary(setup, options->standby_of);
+        setup_read_primary(setup, folder);
 }
 
 /* ---- the command ---- */
@@ -242,9 +249,10 @@ static DIR *open_directory(struct setup *setup, const struct config_list *operan
 }
 
 static void print_standby_notes(struct setup *setup) {
-    printf("It is a standby, with its primary's CA. The follower runs on %s, as the user root.\n",
+    printf("It is a standby%s CA. The follower runs on %s, as the user root.\n",
+           setup->is_drill ? " for drills, with its own" : ", with its primary's",
            setup->hosts[0].name);
-    if (!setup->is_new)
+    if (!setup->is_new && !setup->is_drill)
         printf("The folder had a cluster already. Wait until `flotilla standby switch` there says "
                "that it may be\nemptied, or you have reconciled the lost writes that it reports. "
                "Then stop its units on all hosts,\nand move *-main out of /var/lib/flotilla. Only "
@@ -364,6 +372,9 @@ static const struct config_option option_list[] = {
            "write a standby of the cluster in this folder: it shares that one's CA, starts closed "
            "to writes, "
            "and follows its backup"),
+    OPTION("drill-of", CONFIG_PATH, drill_of,
+           "like --standby-of, but for a drill: with a CA of its own, so that no certificate of "
+           "its hosts is valid at that cluster"),
     SWITCH("diff", diff, "show what --update would change, and change nothing"),
     SWITCH("update", update,
            "bring the folder's units and scripts up to this release, and keep your edits, options "
@@ -395,8 +406,7 @@ static int run(const struct command_args *args) {
     secret_forbid_core_dumps();
     describe_backup(&setup, &options, options.backup[0] || common_is_given_empty(args, "--backup"));
     describe_terms(&setup, &options, args);
-    if (!setup.status && (options.standby_of[0] || common_is_given_empty(args, "--standby-of")))
-        describe_standby(&setup, &options);
+    if (!setup.status) describe_standby(&setup, &options, args);
     const bool updates = options.diff || options.update;
     if (!setup.status && updates) update_folder(&setup, &options);
     if (!setup.status && !updates) set_up(&setup, &options.operands);

@@ -36,6 +36,7 @@ struct setup {
     const char *backup; /* the target's lines of YAML; NULL: none was given */
     /* Of a standby: the same for the backup that it follows, and its primary's CA. Else NULL. */
     const char *followed, *primary_ca;
+    bool is_drill;                /* a standby with a CA of its own, so without `primary_ca` */
     const char *primary_hosts;    /* likewise; each name stands between two line ends */
     struct secret s3_credentials; /* of either target; empty: there are none */
     bool insecure_endpoint;       /* its job needs that flag */
@@ -62,7 +63,8 @@ const char *setup_quote(struct setup *setup, const char *word); /* for a shell *
 void setup_fail(struct setup *setup, enum status status, const char *sentence);
 /* The caller may change the text. It is empty after a failure. */
 char *setup_read_text(struct setup *setup, const char *folder, const char *name);
-void setup_refuse_primary_hosts(struct setup *setup); /* for a standby */
+const char *setup_standby_flag(const struct setup *setup); /* the one that was given */
+void setup_refuse_primary_hosts(struct setup *setup);      /* for a standby */
 /* For a standby: finds the CA and the backup in the folder of its primary. */
 void setup_read_primary(struct setup *setup, const char *folder);
 const char *setup_host_folder(struct setup *setup, const struct setup_host *host);

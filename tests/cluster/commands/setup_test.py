@@ -153,6 +153,27 @@ class Setup(unittest.TestCase):
         self.set_up(*hosts)
         self.refused("not the primary's CA", "--standby-of", primary)
 
+    def test_a_drill_has_no_certificate_of_its_primary(self):
+        primary, hosts = self.folder, ("dr1.example", "dr2.example", "dr3.example")
+        self.set_up(*HOSTS, "--backup", "/mnt/a")
+        self.folder = self.top / "west"
+        self.refused("give either", *hosts, "--standby-of", primary, "--drill-of", primary)
+        self.set_up(*hosts, "--standby-of", primary)
+        self.refused("valid in production", "--drill-of", primary)
+        self.folder = self.top / "staging"
+        (primary / "operator/ca").rename(self.top / "safe")
+        for _ in range(2):
+            self.assertIn("with its own CA", self.set_up(*hosts, "--drill-of", primary))
+        (self.top / "safe").rename(primary / "operator/ca")
+        self.refused("not the primary's CA", "--standby-of", primary)
+        self.set_up("dr4.example")
+        files = contents(self.folder)
+        self.assertIn(b"standby: true\n", files["host-dr1.example/placement-main.yaml"])
+        self.assertIn(b"from: /mnt/a\n", files["host-dr1.example/standby-main.yaml"])
+        self.assertEqual({text for name, text in files.items() if name.endswith("ca.crt")},
+                         {files["operator/ca/ca.crt"]})
+        self.assertNotIn(contents(primary)["operator/ca/ca.crt"], files.values())
+
     def test_a_backup_is_pruned_only_in_a_new_folder_or_when_told(self):
         for period in "", "7", "0s", "6m", "-1d", "soon", "7d\n":
             self.refused("--backup-keep must", *HOSTS, f"--backup-keep={period}")
