@@ -29,11 +29,16 @@ struct csv_columns {
     /* A bit for each column without a name, which must be empty. The first column is exempt: data
      * frames are saved with their row numbers there. */
     uint64_t unnamed;
-    uint64_t unused; /* as in csv_record */
+    uint64_t unused;   /* as in csv_record */
+    bool lacks_header; /* the width is assumed, or that of --columns */
 };
 
-#define CSV_COLUMNS_WITHOUT_HEADER \
-    ((struct csv_columns){.key_count = 1, .value.index = 1, .width = 2, .fields_max = SIZE_MAX})
+#define CSV_COLUMNS_WITHOUT_HEADER                \
+    ((struct csv_columns){.key_count = 1,         \
+                          .value.index = 1,       \
+                          .width = 2,             \
+                          .fields_max = SIZE_MAX, \
+                          .lacks_header = true})
 
 /* Whether the record names the columns of the key and, unless rows are whole, of the value. */
 bool csv_columns_is_header(const struct csv_record *record, struct csv_names names);
@@ -71,7 +76,8 @@ enum status csv_whole_take_row(const struct csv_record *record, struct slice nam
  *                  tab. If its names have spaces around them, so may all fields.
  *
  * Without a header the first row could be one with other names. It is taken as data only if its
- * value is a number, or the user says so or names the columns. Rows of empty fields are skipped. */
+ * value is a number, or the user says so or names the columns. Rows of empty fields are skipped.
+ * A line in which the key's column is named by a number is no header: it is rather a row. */
 
 struct csv_options {
     uint8_t delimiter; /* 0: the first lines show it */

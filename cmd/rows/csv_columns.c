@@ -106,8 +106,12 @@ static enum status check_width(const struct csv_columns *columns, const struct c
     /* The missing field may be one before the value, which would then come from another column. */
     bool too_few = record->count < columns->width;
     if (!too_many && !too_few) return STATUS_OK;
-    buf_printf(error, "it has %zu field%s instead of %zu; %s", record->count,
-               record->count == 1 ? "" : "s", columns->width,
+    buf_printf(error, "it has %zu field%s instead of %zu; ", record->count,
+               record->count == 1 ? "" : "s", columns->width);
+    if (too_many && columns->lacks_header)
+        buf_printf(error,
+                   "name all columns with --columns and choose the key with --key-column, or ");
+    buf_printf(error, "%s",
                too_many ? "put text that holds the delimiter in quotes"
                         : "an empty value needs its delimiter too");
     if (record->count == 1) buf_printf(error, ", and --delimiter names another");

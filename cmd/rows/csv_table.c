@@ -194,6 +194,7 @@ static enum status take_columns(struct csv_table *table, const struct csv_record
     if (status == STATUS_OK) status = csv_columns_read(header, names, error, &table->columns);
     if (status != STATUS_OK) return status;
     table->stage = CSV_IN_ROWS;
+    table->columns.lacks_header = table->options.no_header;
     table->record.unused = table->columns.unused;
     return STATUS_OK;
 }
@@ -204,12 +205,24 @@ static void set_dialect(struct csv_table *table, uint8_t delimiter, bool has_quo
         csv_settle_quoting(table->options.quoting, delimiter, has_quoted_header);
 }
 
+/* A user who counts the columns would find the "name" 1 in a first row whose id is 1. */
+static enum status check_key_is_named(const struct csv_names *names, struct buf *error) {
+    if (!names->key || names->key[strspn(names->key, "0123456789, ")] != 0) return STATUS_OK;
+    buf_printf(error,
+               "it may be a row, which would be lost as a header: --key-column takes a column's "
+               "name, not its number. Name the columns yourself, as in --columns id,title,year "
+               "--key-column id. If this line is a header, also skip it with --from-line");
+    return STATUS_INVALID;
+}
+
 /* NOT_FOUND: the line is no header. */
 static enum status take_header(struct csv_table *table, struct slice line, struct buf *error) {
     struct csv_record header;
     const bool has_title = table->stage == CSV_BELOW_TITLE;
     enum status status = STATUS_NOT_FOUND;
-    if (find_header(table->options, line, &header)) status = take_columns(table, &header, error);
+    if (find_header(table->options, line, &header))
+        status = check_key_is_named(&table->options.names, error);
+    if (status == STATUS_OK) status = take_columns(table, &header, error);
     if (status == STATUS_OK) {
         if (has_title)
             snprintf(table->notice, sizeof(table->notice),

@@ -179,6 +179,27 @@ Test(row_reader, takes_the_names_of_a_table_without_a_header) {
     refuses(&options, "1,Graz,8010\n2,Linz,4020\n", "line 1:", "--columns lacks");
 }
 
+Test(row_reader, takes_no_row_for_a_header_because_a_column_was_counted) {
+    struct row_reader_options options = {.format = ROW_FORMAT_TABLE, .csv.names.key = "1"};
+    refuses(&options, "1,Emma,1815\n2,Dune,1965\n", "line 1:", "--columns");
+    options.csv.names = (struct csv_names){"1, 2", "3"};
+    refuses(&options, "1,2,3\n4,5,6\n", "line 1:", "not its number");
+    options.csv.names = (struct csv_names){"town", "2020"};
+    reads(&options, "town,2020,2021\nGraz,5,6\n", "Graz=5|");
+    options.csv = (struct csv_options){.no_header = true, .columns = "id,a", .names = {"id", "a"}};
+    options.from_line = 2;
+    reads(&options, "0,1\n7,x\n", "7=x|");
+}
+
+Test(row_reader, advises_to_name_the_columns_of_a_wide_table_without_a_header) {
+    struct row_reader_options options = {.format = ROW_FORMAT_TABLE, .csv.no_header = true};
+    refuses(&options, "1,Emma,1815\n", "line 1:", "--columns");
+    refuses(&table, "1,1815,Emma\n", "line 1:", "--columns");
+    refuses(&table, "key,value\n1,Emma,1815\n", "line 2:", "instead of 2; put text");
+    options.csv.columns = "key,value";
+    refuses(&options, "1,Emma,1815\n", "line 1:", "--columns");
+}
+
 Test(row_reader, joins_the_columns_of_a_key) {
     const struct row_reader_options options = {.format = ROW_FORMAT_LIKELY_TABLE,
                                                .csv.names = {"shop, day", "sum"}};
