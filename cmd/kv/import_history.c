@@ -6,6 +6,7 @@
 #include "clients/c/retry.h"
 #include "cmd/ledger/watched_history.h"
 #include "cmd/moment.h"
+#include "ledger/rows/marker.h"
 #include "txn/journal/entry.h"
 #include "txn/safeguards.h"
 
@@ -144,7 +145,7 @@ struct returning {
     struct ledger_copy_row witnesses[JUDGED_AT_ONCE][LEDGER_WITNESSES];
     enum ledger_witness which; /* is being read */
     uint64_t at;
-    bool is_paused;
+    struct ledger_marker pause; /* what the marker says; NONE: there is none */
     int exit_code;
 };
 
@@ -168,7 +169,8 @@ static void on_witnesses(void *ctx, const struct router_reply *reply) {
     }
     ASSERT_CMP(reply->row_count, ==, group->count + 1);
     group->at = reply->as_of;
-    group->is_paused = reply->rows[group->count].version > 0;
+    const struct range_row *marker = &reply->rows[group->count];
+    if (marker->version > 0) group->pause = ledger_marker_decode(marker->value);
     for (uint32_t i = 0; i < group->count; i++) {
         struct ledger_copy_row *witness = &group->witnesses[i][group->which];
         witness->value = arena_copy(group->arena, reply->rows[i].value);
@@ -206,6 +208,18 @@ static bool fits(struct import_history *history, const struct returning *group, 
     return false;
 }
 
+static int refuse_paused(const struct import_history *history, const struct returning *group) {
+    struct slice ledger;
+    struct buf text = {0};
+    const bool is_of_ledger = ledger_of_key(group->entries[0].key, &ledger);
+    ASSERT(is_of_ledger);
+    buf_printf(&text, "%s has entries that cannot return now: ", history->name);
+    ledger_marker_explain(&text, ledger, &group->pause);
+    common_complain(COMMAND, &text);
+    buf_done(&text);
+    return CMD_FAILED;
+}
+
 /* Appends the entries that fit, with consent, and a guard against a pause or a repair meanwhile.
  * Those of a user who may not read the ledger stay raw writes. */
 static int admit_group(struct import_history *history, struct returning *group,
@@ -215,12 +229,9 @@ static int admit_group(struct import_history *history, struct returning *group,
     const bool is_judged = is_read && history->ledgers.check->passed &&
                            !kv_session_options(history->session)->may_damage_ledgers;
     if (!is_read && group->exit_code != CMD_DENIED) return group->exit_code;
-    if (group->is_paused && !export_ledgers_find(&history->ledgers, group->marker)) {
-        common_complain_text(
-            COMMAND, "%s has entries of a ledger that is paused; `flotilla admin status` says why",
-            history->name);
-        return CMD_FAILED;
-    }
+    if (group->pause.kind != LEDGER_MARKER_NONE &&
+        !export_ledgers_find(&history->ledgers, group->marker))
+        return refuse_paused(history, group);
     if (is_read)
         write->guards[write->guard_count++] = (struct txn_guard){
             .kind = TXN_GUARD_UNCHANGED, .key = group->marker, .version = group->at};

@@ -184,7 +184,10 @@ static int conclude(const struct run *run) {
         append_summary_json(&out, run);
     else
         append_summary(&out, run);
-    return kv_print_take(run->session->kv, &out) && summary->findings == 0 ? CMD_OK : CMD_FAILED;
+    if (!kv_print_take(run->session->kv, &out)) return CMD_FAILED;
+    if (summary->findings == 0) return CMD_OK;
+    if (summary->is_paused) (void)ledger_warn_of_drop(run->session); /* it fails either way */
+    return CMD_FAILED;
 }
 
 /* ---- passes ---- */

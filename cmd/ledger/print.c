@@ -62,6 +62,7 @@ int ledger_withhold_inexact(const struct ledger_session *session) {
 }
 
 void ledger_warn_of_no_account(const struct ledger_session *session, struct slice prefix) {
+    if (ledger_warn_of_drop(session)) return;
     common_complain_text(session->command, "the ledger %.*s has no account%s",
                          (int)session->ledger.len, (const char *)session->ledger.data,
                          prefix.len > 0 ? " with this prefix" : "; check its name");

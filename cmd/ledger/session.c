@@ -1,6 +1,9 @@
 #include "cmd/ledger/session.h"
 
 #include "base/numbers.h"
+#include "clients/c/retry.h"
+#include "ledger/rows/keys.h"
+#include "ledger/rows/marker.h"
 #include "storage/mvcc.h"
 
 #define PROBE_US 1000000U
@@ -97,6 +100,31 @@ int ledger_exit_code(const struct ledger_reply *reply) {
     return reply->failure.code == ROUTER_UNKNOWN ? CMD_UNKNOWN : CMD_UNAVAILABLE;
 }
 
+/* The marker only adds to a message, so a failure to read it is not told. */
+static void take_marker(void *ctx, const struct router_reply *reply) {
+    struct ledger_marker *marker = ctx;
+    if (reply->code == ROUTER_OK && reply->row_count == 1 && reply->rows->version > 0)
+        *marker = ledger_marker_decode(reply->rows->value);
+}
+
+bool ledger_warn_of_drop(const struct ledger_session *session) {
+    struct ledger_marker marker = {LEDGER_MARKER_NONE};
+    struct arena arena;
+    arena_init(&arena, 0);
+    const struct slice key = ledger_prefix(&arena, session->ledger);
+    const struct router_request get = {
+        .op = ROUTER_GET, .read_mode = RANGE_READ_LINEARIZABLE, .key_count = 1, .keys = &key};
+    library_read(kv_library(session->kv), &get, session->options->timeout_ms * 1000, take_marker,
+                 &marker);
+    arena_done(&arena);
+    if (!ledger_marker_is_dropped(&marker)) return false;
+    struct buf text = {0};
+    ledger_marker_explain(&text, session->ledger, &marker);
+    common_complain(session->command, &text);
+    buf_done(&text);
+    return true;
+}
+
 void ledger_warn_of_escapes(const struct ledger_session *session) {
     const struct config_list *operands = &session->options->operands;
     bool has_escape = false;
@@ -119,6 +147,7 @@ int ledger_complain(const struct ledger_session *session, const struct ledger_re
                              len, text);
     else if (exit_code != CMD_OK)
         common_complain_text(session->command, "%.*s", len, text);
-    if (reply->result == LEDGER_NOT_FOUND) ledger_warn_of_escapes(session);
+    if (reply->result == LEDGER_NOT_FOUND && !ledger_warn_of_drop(session))
+        ledger_warn_of_escapes(session);
     return exit_code;
 }

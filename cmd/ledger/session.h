@@ -48,6 +48,8 @@ bool ledger_check_version(const struct ledger_session *session, const char *flag
 const struct ledger_reply *ledger_ask(struct ledger_session *session,
                                       struct ledger_request request);
 const struct ledger_reply *ledger_ask_for_account(struct ledger_session *session, struct slice id);
+/* After nothing was found: says so if the ledger was dropped, and returns whether it was. */
+bool ledger_warn_of_drop(const struct ledger_session *session);
 /* After nothing was found: says so if an operand looks like an id with escapes. */
 void ledger_warn_of_escapes(const struct ledger_session *session);
 /* Of a call's result: CMD_OK for DONE, CMD_USAGE for INVALID, CMD_DENIED, CMD_UNKNOWN or

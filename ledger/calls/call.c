@@ -173,9 +173,34 @@ static void fail_as_paused(struct ledger_call *call, struct slice text) {
     ledger_call_fail(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE, .text = text});
 }
 
+static void fail_with_marker(struct ledger_call *call, const struct ledger_marker *marker) {
+    struct buf text = {0};
+    ledger_marker_explain(&text, call->request->ledger, marker);
+    fail_as_paused(call, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+static void explain_pause(struct ledger_call *call, const struct range_row *row) {
+    if (row->version == 0) {
+        fail_as_paused(call, SLICE_LITERAL("the ledger was paused a moment ago"));
+        return;
+    }
+    const struct ledger_marker marker = ledger_marker_decode(row->value);
+    fail_with_marker(call, &marker);
+}
+
+static void on_marker(struct ledger_call *call, const struct router_reply *reply) {
+    explain_pause(call, reply->rows);
+}
+
+/* A guard that fails does not tell the marker's value, which has the cause and the way out. */
 void ledger_call_paused(struct ledger_call *call) {
-    fail_as_paused(call, SLICE_LITERAL("the ledger is paused, and `flotilla admin status` says "
-                                       "why, or it was dropped"));
+    if (call->pause.version > 0) {
+        explain_pause(call, &call->pause);
+        return;
+    }
+    const struct slice key = ledger_prefix(&call->arena, call->request->ledger);
+    ledger_call_peek(call, &key, 1, on_marker);
 }
 
 /* ---- keys ---- */
@@ -250,7 +275,6 @@ static void send(struct ledger_call *call, struct router_request request, ledger
 static void on_rows(struct ledger_call *call, const struct router_reply *reply) {
     struct router_reply asked = *reply;
     struct ledger_marker marker = {LEDGER_MARKER_NONE};
-    struct buf text = {0};
     const struct range_row *row = &reply->rows[--asked.row_count];
     if (row->version > 0) marker = ledger_marker_decode(row->value);
     call->pause = (struct range_row){0};
@@ -262,9 +286,7 @@ static void on_rows(struct ledger_call *call, const struct router_reply *reply) 
         call->after_get(call, &asked);
         return;
     }
-    ledger_marker_explain(&text, call->request->ledger, &marker);
-    fail_as_paused(call, slice_from_buf(&text));
-    buf_done(&text);
+    fail_with_marker(call, &marker);
 }
 
 void ledger_call_get(struct ledger_call *call, uint64_t at, const struct slice *keys,

@@ -175,8 +175,13 @@ class Repairs(unittest.TestCase):
         def is_told_of_drop() -> bool:
             with self.assertRaises(flotilla.Error) as refused:
                 shop.open("ada", "EUR", timeout=0.3)
-            return "was dropped" in str(refused.exception)
+            return "shut was dropped" in str(refused.exception)
         cluster.wait_until("a call is told of the drop", is_told_of_drop)
+        for name, *more in (["accounts"], ["balance", "ada"], ["transfers"], ["trial-balance"],
+                            ["check"]):
+            said = cluster.run(["ledger", name, "shut", *more, "--timeout-ms", "60000",
+                                "--router", self.servers.router_address])[2]
+            self.assertIn("shut was dropped", said)
         self.expect_paused({})
         command(self.servers, "export", "--prefix", "@ledger:shut/", "--to", file)
         command(self.servers, "import", file)
