@@ -14,6 +14,7 @@
 #include "clients/c/retry.h"
 #include "cmd/commands.h"
 #include "cmd/kv/consent.h"
+#include "cmd/kv/mismatch.h"
 #include "cmd/moment.h"
 #include "leases/ending.h"
 #include "program/output.h"
@@ -552,6 +553,7 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
     }
     buf_printf(&out, "; %s %s", id_noun(write), write->id);
     complain(write->session, slice_from_buf(&out));
+    if (reused) complain(write->session, SLICE_LITERAL(KV_ADVICE_ON_MISMATCH));
     buf_done(&out);
 }
 

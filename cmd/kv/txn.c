@@ -14,6 +14,7 @@
 #include "cmd/commands.h"
 #include "cmd/kv/consent.h"
 #include "cmd/kv/kv.h"
+#include "cmd/kv/mismatch.h"
 #include "cmd/kv/span.h"
 #include "cmd/kv/write_parts.h"
 #include "program/output.h"
@@ -168,6 +169,8 @@ static int check(const struct shell *shell, enum flotilla_code code) {
     common_complain_text(
         "txn", "%s%s%s%s", shell->where, shell->txn ? "this attempt is not committed: " : "",
         flotilla_last(shell->db)->text, code == FLOTILLA_DEADLINE ? " (--deadline-ms)" : "");
+    if (flotilla_last(shell->db)->refusal == FLOTILLA_REFUSAL_MISMATCH)
+        common_complain_text("txn", KV_ADVICE_ON_MISMATCH);
     if (code == FLOTILLA_DENIED) return CMD_DENIED;
     if (flotilla_last(shell->db)->ended) return CMD_FAILED;
     if (code == FLOTILLA_INVALID || code == FLOTILLA_TOO_LARGE) return CMD_USAGE;
@@ -559,7 +562,9 @@ static int settle_transaction(struct shell *shell) {
     if (!slip) {
         buf_printf(&shell->error,
                    "no transaction of this user has committed under this id in the request-window "
-                   "(24 hours by default), and none will: the id is used up");
+                   "(24 hours by default), and none will: the id is used up. This says nothing "
+                   "about a write, such as `put` or `write`, or about an idempotency key. To "
+                   "settle one of those, repeat its command unchanged");
         return CMD_FAILED;
     }
     buf_printf(&shell->error,

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/config/quantity.h"
 #include "cmd/kv/consent.h"
+#include "cmd/kv/mismatch.h"
 
 struct lease_asker lease_asker_make(struct kv_session *session, const char *name) {
     return (struct lease_asker){
@@ -148,8 +149,11 @@ static void say_refusal(const struct lease_asker *asker, const struct lease_ques
         buf_printf(&text, "; the hold is still open");
     else if (answer->state != LEASE_HOLD_UNTOLD)
         buf_printf(&text, "; the hold %s", kv_hold_absence(answer->state));
-    if (question->command && answer->outcome->replayed &&
-        (answer->state == LEASE_HOLD_OPEN || answer->state == LEASE_HOLD_UNTOLD)) {
+    const enum txn_result result = answer->outcome->result;
+    if (result == TXN_REFUSED_MISMATCH || result == TXN_REFUSED_REQUEST_ID_REUSED) {
+        buf_printf(&text, "; " KV_ADVICE_ON_MISMATCH);
+    } else if (question->command && answer->outcome->replayed &&
+               (answer->state == LEASE_HOLD_OPEN || answer->state == LEASE_HOLD_UNTOLD)) {
         struct router_once once;
         buf_printf(&text, ". To try again, use a new %s",
                    kv_once(asker->session, &once) ? "--idempotency-key" : "--request-id");

@@ -102,8 +102,8 @@ class Commands(unittest.TestCase):
             for code, first, step in (0, "done", "stock 1"), (1, "refused", "stock -9 min 0"):
                 write = ("write", "--add", step, "--idempotency-key", first, *scope)
                 self.flotilla(*write, "--fingerprint", "a", code=code)
-                self.assertIn(f"another request, which was {first};",
-                              self.flotilla(*write, "--fingerprint", "b", code=1)[1])
+                self.assertRegex(self.flotilla(*write, "--fingerprint", "b", code=1)[1],
+                                 f"another request, which was {first};.*\n.*in their order")
         reserve = ("hold", "reserve", "1h", "--add", "stock -1", "--idempotency-key", "hold")
         self.flotilla(*reserve, "--fingerprint", "a")
         self.assertIn("which may be done", self.flotilla(*reserve, "--fingerprint", "b", code=1)[1])
