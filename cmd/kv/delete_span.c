@@ -88,7 +88,8 @@ static int delete_span(struct kv_session *session, const struct delete_span_opti
 static const char *doubt_about(const struct delete_span_options *options, const struct span *span) {
     if (options->span.prefix[0]) return NULL;
     if (options->kv.operands.count == 0)
-        return "give START and END, or a --prefix that is not empty";
+        return "give START and END, or a --prefix that is not empty. To delete every key, give '' "
+               "as START, and --to-last-key";
     if (span->end.len == 0 && !options->span.to_last_key) return SPAN_ADVICE_ON_OPEN_END;
     if (span->end.len > 0 &&
         slice_compare(slice_from_buf(&span->start), slice_from_buf(&span->end)) >= 0)

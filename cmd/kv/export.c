@@ -22,12 +22,16 @@ struct export_options {
     struct kv_options kv;
     struct span_options span;
     char *to;
-    bool resume;
+    bool resume, overwrite;
 };
 
 static const struct config_option export_option_table[] = {
     {"to", CONFIG_PATH, offsetof(struct export_options, to), "", "", 0, 0,
-     "write to this file instead of standard output"},
+     "write to this file instead of standard output; it replaces an earlier export"},
+    {"overwrite", CONFIG_BOOL, offsetof(struct export_options, overwrite), "false", "", 0, 0,
+     "replace the file of --to even if it is not an export, or if it has rows and this export has "
+     "none",
+     .flag_only = true},
     {"resume", CONFIG_BOOL, offsetof(struct export_options, resume), "false", "", 0, 0,
      "continue the file of --to where the same command was stopped, if it was"},
     SPAN_OPTIONS(struct export_options),
@@ -48,8 +52,9 @@ static const struct config_table export_table = {
         "data). Entries of journals and rows of ledgers also have their version. The export is one "
         "consistent snapshot and does not block writes. A header and a trailer enclose the rows, "
         "so import refuses a truncated or damaged copy. The file of --to appears only when it is "
-        "complete. Progress goes to standard error; --timeout-ms "
-        "applies to each page. Exit codes: 0 complete, 1 the output could not be written, 2 usage "
+        "complete, and then replaces an earlier export of that name. Progress goes to standard "
+        "error; --timeout-ms applies to each page. Exit codes: 0 complete, 1 the output was not "
+        "written, 2 usage "
         "error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla export --to all.jsonl\n"
                 "  flotilla export --prefix issuer/ | gzip >issuers.jsonl.gz\n"
@@ -61,6 +66,7 @@ static const struct config_table export_table = {
 struct export_run {
     struct kv_session *session;
     struct span span;
+    bool may_overwrite;
     struct progress progress;
     uint64_t as_of; /* the version of the cut; 0: no page has come */
     bool cut_off;   /* nobody takes the rows */
@@ -115,6 +121,11 @@ static bool is_standard_output(const char *path) {
             named.st_dev == output.st_dev && named.st_ino == output.st_ino);
 }
 
+static enum status check_replacement(struct export_run *run, const char *path, bool is_empty) {
+    if (run->may_overwrite) return STATUS_OK;
+    return export_file_check_replacement(path, is_empty, &run->error);
+}
+
 /* A symbolic link is followed, as it would be by the shell's `>`. */
 static enum status open_file(struct export_run *run, const struct export_options *options) {
     const char *path = options->to;
@@ -124,6 +135,7 @@ static enum status open_file(struct export_run *run, const struct export_options
                    "%s is not a regular file; name one, or write to standard output with -", path);
         return STATUS_INVALID;
     }
+    if (check_replacement(run, path, false) != STATUS_OK) return STATUS_EXISTS;
     char *real = realpath(path, NULL);
     uint64_t subject = checksum64_seeded(slice_from_text(options->kv.at), options->kv.hex);
     subject = checksum64_seeded(slice_from_text(options->kv.router), subject); /* the cluster */
@@ -196,8 +208,10 @@ static void end_frame(struct export_run *run) {
         export_frame_append_end(&end, run->tally, run->as_of);
     }
     emit_take(run, &end);
-    if (!run->cut_off && run->file.whole.stream)
-        run->cut_off = export_file_commit(&run->file, &run->error) != STATUS_OK;
+    if (run->cut_off || !run->file.whole.stream) return;
+    const char *path = buf_text(&run->file.whole.path);
+    run->cut_off = check_replacement(run, path, run->tally.rows == 0) != STATUS_OK ||
+                   export_file_commit(&run->file, &run->error) != STATUS_OK;
 }
 
 static int export_span(struct export_run *run, uint64_t at) {
@@ -252,7 +266,7 @@ static bool parse_at(struct kv_session *session, uint64_t *ret_at) {
 static int run_export(struct kv_session *session, void *target) {
     struct export_options *options = target;
     options->kv.json = true; /* it prints nothing else */
-    struct export_run run = {.session = session};
+    struct export_run run = {.session = session, .may_overwrite = options->overwrite};
     uint64_t at;
     bool sound =
         span_choose(session, "export", &options->span, &run.span) && parse_at(session, &at);

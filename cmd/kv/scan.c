@@ -21,7 +21,7 @@ static const struct config_option scan_option_table[] = {
     OPTION("after-key", CONFIG_TEXT, after_key, "", "", 0, 0,
            "continue after this key, the last one of an earlier scan"),
     OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX,
-           "print at most this many keys; 0: no limit"),
+           "print at most this many keys, so that START needs no END; 0: no limit"),
     OPTION("reverse", CONFIG_BOOL, reverse, "false", "", 0, 0, "scan in descending order"),
     OPTION("keys-only", CONFIG_BOOL, keys_only, "false", "", 0, 0, "leave out the values"),
     OPTION("count-only", CONFIG_BOOL, count_only, "false", "", 0, 0,
@@ -136,10 +136,19 @@ static bool take_after_key(struct scan *scan) {
     return false;
 }
 
+/* A scan for the next few keys from START needs no END, since it shows which keys it has found. A
+ * count shows none, and a reverse scan would begin at the last key of all. */
+static struct span_options span_options_of(const struct scan_options *options) {
+    struct span_options span = options->span;
+    if (options->limit > 0 && !options->count_only && !options->reverse) span.to_last_key = true;
+    return span;
+}
+
 static int run(struct kv_session *session, void *target) {
     struct scan scan = {.session = session, .options = target};
-    bool sound = span_choose(session, "scan", &scan.options->span, &scan.span) &&
-                 take_after_key(&scan) && kv_parse_at(session, &scan.at);
+    const struct span_options span = span_options_of(scan.options);
+    bool sound = span_choose(session, "scan", &span, &scan.span) && take_after_key(&scan) &&
+                 kv_parse_at(session, &scan.at);
     int exit_code = sound ? read_pages(&scan) : CMD_USAGE;
     span_done(&scan.span);
     buf_done(&scan.after_key);

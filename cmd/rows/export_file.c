@@ -8,14 +8,52 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text/line_reader.h"
 #include "cmd/rows/json_row.h"
 
 #define VERSION_DIGITS ((int)strlen(EXPORT_FRAME_HEADER) - 1)
 #define STEP_BYTES (16U << 20)
+#define START_BYTES 1024 /* enough for a header and a trailer */
 
 static enum status refuse(const struct buf *path, struct buf *error) {
     buf_printf(error, "cannot write %s: %s", (const char *)path->data, strerror(errno));
     return STATUS_IO;
+}
+
+static bool is_frame(struct slice line, bool is_end) {
+    struct export_frame frame;
+    struct buf ignored = {0};
+    while (line.len > 0 && (line.data[line.len - 1] == '\n' || line.data[line.len - 1] == '\r'))
+        line.len--;
+    const enum status status = export_frame_parse(line, &ignored, &frame);
+    buf_done(&ignored);
+    return status == STATUS_OK && frame.is_end == is_end;
+}
+
+/* What would be lost with a file that begins like this. NULL: nothing but an earlier export. */
+static const char *loss_of(struct slice start, bool is_empty) {
+    if (start.len == 0) return NULL;
+    if (!is_frame(line_take_whole(&start), false))
+        return "is not an export, and would be lost; choose another file";
+    if (!is_empty || start.len == 0) return NULL;
+    if (is_frame(line_take_whole(&start), true) && start.len == 0) return NULL;
+    return "has rows, which would be lost, and this export has none; check the prefix or the span";
+}
+
+enum status export_file_check_replacement(const char *path, bool is_empty, struct buf *error) {
+    char start[START_BYTES];
+    const int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0 && (errno == ENOENT || errno == ENOTDIR)) return STATUS_OK;
+    const ssize_t len = fd < 0 ? -1 : read(fd, start, sizeof(start));
+    const char *loss = len < 0 ? NULL : loss_of(slice_make(start, (size_t)len), is_empty);
+    if (len < 0)
+        buf_printf(error, "cannot tell whether %s is an export: %s; choose another file", path,
+                   strerror(errno));
+    if (loss) buf_printf(error, "%s %s", path, loss);
+    if (fd >= 0) (void)close(fd); /* it was only read */
+    if (len >= 0 && !loss) return STATUS_OK;
+    buf_printf(error, ", or give --overwrite to replace it");
+    return STATUS_EXISTS;
 }
 
 /* Its name can be guessed, so it must be this user's. An export that held the lock may have renamed

@@ -19,6 +19,10 @@ struct export_file {
     struct buf last_key;
 };
 
+/* Whether an export may take the place of the file at `path` unasked. EXISTS: that file is no
+ * export, or it has rows although the new one `is_empty`, or it cannot be read. */
+enum status export_file_check_replacement(const char *path, bool is_empty,
+                                          struct buf *error) MUST_CHECK;
 /* Creates the partial file, or takes over that of an earlier run with the same `subject`.
  * BUSY: another export is writing it. */
 enum status export_file_open(struct export_file *file, const char *path, uint64_t subject,

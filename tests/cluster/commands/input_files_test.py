@@ -87,6 +87,10 @@ class InputFiles(unittest.TestCase):
         for span, count in (["~open/", "--to-last-key"], b"2\n"), (["~open/", "~open0"], b"1\n"):
             self.assertEqual(self.good("count", *span), count)
         self.assertEqual(self.good("count"), self.good("count", ""))
+        self.assertEqual(self.good("scan", "~open/", "--limit", "1"), b"~open/a\t1\n")
+        for flag in "--count-only", "--reverse":
+            self.assertEqual(self.dev.run("scan", "~open/", "--limit", "1", flag)[0], USAGE)
+        self.assertIn("--to-last-key", self.dev.run("delete-span", "--prefix", "")[2])
 
     def test_statements_behind_the_end_fail_the_command(self):
         for end in b"commit", b"rollback":
@@ -233,13 +237,30 @@ class InputFiles(unittest.TestCase):
         self.assertEqual(code, FAILED)
         self.assertIn("--from-etcd", err)
 
+    def test_an_export_replaces_only_an_export_and_not_with_nothing(self):
+        self.good("put", "again/a", "1")
+        full, empty = (self.good("export", "--prefix", each) for each in ("again/", "agian/"))
+        for earlier, prefix, is_harmless in (
+                (b"", "agian/", True), (empty, "agian/", True), (empty, "again/", True),
+                (full, "again/", True), (full, "agian/", False), (b"key,value\n", "again/", False),
+                (b"no line end", "again/", False), (lines("mine/", 1), "again/", False)):
+            export = "export", "--prefix", prefix, "--to", self.saved("file", earlier)
+            if not is_harmless:
+                code, _, err = self.dev.run(*export)
+                self.assertEqual((code, "--overwrite" in err), (FAILED, True), err)
+                self.assertEqual(os.listdir(self.folder), ["file"])
+                self.assertEqual(self.content("file"), earlier)
+                export += ("--overwrite",)
+            self.good(*export)
+            self.assertIn(b'"rows":%d' % (prefix == "again/"), self.content("file"))
+
     def test_an_export_that_fails_leaves_the_earlier_file(self):
         def fill_disk():
             signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
             resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000))
 
         self.good("import", stdin=lines("fails/", 100))
-        self.saved("export", b"earlier")
+        self.saved("export", earlier := self.good("export", "--prefix", "fails/00000"))
         nobody = f"127.0.0.1:{cluster.free_port()}"
         full = self.plain("export", "--to", "export", "--router", self.dev.router,
                           preexec_fn=fill_disk, restore_signals=False)
@@ -248,7 +269,7 @@ class InputFiles(unittest.TestCase):
         self.assertEqual(self.plain("export", "--to", "export", "--router", nobody).returncode,
                          UNAVAILABLE)
         self.assertEqual(os.listdir(self.folder), ["export"])
-        self.assertEqual(self.content("export"), b"earlier")
+        self.assertEqual(self.content("export"), earlier)
         piped = self.plain("export", "--router", nobody)
         self.assertEqual(self.dev.run("import", stdin=piped.stdout.encode())[0], FAILED)
 
