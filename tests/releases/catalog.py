@@ -7,8 +7,11 @@ HERE = pathlib.Path(__file__).resolve().parent
 # The oldest first.
 RELEASES = ["d9f6cc8c", "747247ff", "019a49df", "3931f12e", "72be4605", "301efeee", "1651f303",
             "48799125"]
-# Of the exception by which a cluster of 0.0.1 served plaintext to the network without a flag.
-WITHDRAWN = "rpc_cluster_before_tls"
+WITHDRAWN = (
+    # Of the exception by which a cluster of 0.0.1 served plaintext to the network without a flag.
+    "rpc_cluster_before_tls",
+    # It was the empty end, which is refused, since in a scan that means "to the last key".
+    "if_unchanged(end) default")
 
 
 def since(release):

@@ -193,17 +193,20 @@ export function ifVersion(key: Data, version: bigint): Step {
  * in a span, such as a tuple's prefix.
  */
 export function ifUnchanged(
-  key: Data | { start: Data; end: Data }, since: bigint, end: Data = "",
+  key: Data | { start: Data; end: Data }, since: bigint, end?: Data,
 ): Step {
   checkCount("ifUnchanged", arguments, 3);
+  const last = toBytes(end === undefined ? "" : end);
   if (isInterval(key)) {
     const span = toSpan(key);
-    if (toBytes(end).length > 0) throw new Invalid("give either a span, or a key and an end");
+    if (last.length > 0) throw new Invalid("give either a span, or a key and an end");
     if (span.end.length === 0) throw new Invalid("a span that is guarded needs an end");
     return ifUnchanged(span.start, since, span.end);
   }
-  const unchanged = { version: toVersion(since), end: toBytes(end) };
-  return { guard: { key: toBytes(key), unchanged } };
+  if (end !== undefined && last.length === 0) {
+    throw new Invalid("an empty end would guard only the first key; give a key, or leave it out");
+  }
+  return { guard: { key: toBytes(key), unchanged: { version: toVersion(since), end: last } } };
 }
 
 export function toRepeat({ idempotencyKey, fingerprint, sameSteps }: OnceOptions): Repeat {

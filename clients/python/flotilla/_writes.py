@@ -102,12 +102,14 @@ def if_version(key: Data, version: int) -> kv.Guard:
     return kv.Guard(key=to_bytes(key) if version else to_one_key(key), version=version)
 
 
-def if_unchanged(key: Data, since: int, *, end: Data = b"") -> kv.Guard:
+def if_unchanged(key: Data, since: int, *, end: Data | None = None) -> kv.Guard:
     """Requires that nothing was written after a version: to the key, from it up to `end`, or
     anywhere in a tuple's prefix."""
-    first, last = to_bytes(key), to_bytes(end)
+    first, last = to_bytes(key), b"" if end is None else to_bytes(end)
     if isinstance(key, TuplePrefix) and not last:
         first, last = to_span(key, None, None)
+    elif end is not None and not last:
+        raise Invalid("an empty end would guard only the first key; give a key as the end, or None")
     return kv.Guard(key=first, unchanged=kv.Unchanged(version=to_version(since), end=last))
 
 

@@ -98,6 +98,7 @@ withClient("only a span without an end needs consent", async (db) => {
   }
   await assert.rejects(db.deleteSpan({}, { toLastKey: true }), /everything/);
   assert.throws(() => ifUnchanged({ start, end: "" }, 1n), Invalid);
+  assert.throws(() => ifUnchanged(start, 1n, ""), /empty end/);
   assert.equal(await db.deleteSpan(last), 1);
   assert.equal(await db.deleteSpan({ start }, { toLastKey: true }), 1);
 });

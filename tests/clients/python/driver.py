@@ -36,7 +36,7 @@ def step_of(word):
     if name == "unchanged":
         span = span_of(key)
         return flotilla.if_unchanged(span.get("start", span.get("prefix")), int(value),
-                                     end=span.get("end", ""))
+                                     end=span.get("end"))
     if name in ("add", "if_version"):
         return getattr(flotilla, name)(key, int(value))
     if name in ("delete", "if_exists", "if_absent"):

@@ -194,6 +194,7 @@ class Blocking(unittest.TestCase):
                           (if_unchanged(key, new, end=gone + "z"),
                            if_unchanged(key, old, end=gone + "z"))):
             self.assertEqual((holds(good), holds(bad)), (True, False), bad)
+        self.assertRaisesRegex(flotilla.Invalid, "empty end", if_unchanged, key, old, end="")
 
     def test_a_lock_that_is_lost_before_the_commit_refuses_it(self):
         def work(txn):
