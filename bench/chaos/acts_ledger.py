@@ -72,6 +72,11 @@ def import_of(world: World, source: str, saver: str, year: int) -> tuple[object,
     return "ledger", "import", LEDGER, file, "--currency", "EUR", "--outside", source
 
 
+def seal_source(world: World, source: str) -> None:
+    """It ends below its floor if the operator has left out --outside."""
+    world.operator.must("ledger", "seal", LEDGER, source, "--force")
+
+
 def note_history(world: World, source: str, saver: str, year: int) -> None:
     world.crowd.note(source, Outcome(
         posted={name: {source: -100, saver: 100} for name in days_of(saver, year)},
@@ -84,7 +89,8 @@ def import_history(world: World) -> None:
     words = import_of(world, source, saver, 2024)
     for _ in range(world.random.randint(1, 2)):
         world.operator.must(*words)
-    world.operator.must("ledger", "seal", LEDGER, source, saver)
+    seal_source(world, source)
+    world.operator.must("ledger", "seal", LEDGER, saver)
     note_history(world, source, saver, 2024)
 
 
@@ -101,7 +107,7 @@ def import_years(world: World) -> None:
     Rule.ADVICE.require(sealed.code == 0, f"no advice leads on from here: {sealed}")
     for (source, year), message in zip(years.items(), imported):
         if message.code == 0:
-            world.operator.must("ledger", "seal", LEDGER, source)
+            seal_source(world, source)
             note_history(world, source, saver, year)
         else:
             Rule.ADVICE.require(not ledger.account(source),

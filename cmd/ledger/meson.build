@@ -2,6 +2,7 @@ cmd_sources += files(
   'account.c',
   'archive.c',
   'archive_files.c',
+  'bounds.c',
   'changes.c',
   'check.c',
   'decimal.c',

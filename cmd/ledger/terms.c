@@ -1,4 +1,5 @@
 /* `flotilla ledger open`, `update`, `freeze`, `unfreeze`, `seal` and `close`. */
+#include "cmd/ledger/bounds.h"
 #include "cmd/ledger/group.h"
 #include "cmd/ledger/id_text.h"
 #include "cmd/ledger/print.h"
@@ -15,7 +16,7 @@ struct terms_options {
     bool importing, minor_units;
     bool clears_data;        /* --data is given and empty */
     enum ledger_state state; /* that the command sets */
-    bool seals;
+    bool seals, force;
 };
 
 #define OPTION(...) OPTION_OF(struct terms_options, __VA_ARGS__)
@@ -73,27 +74,35 @@ static const struct config_table update_table = {
 
 static const struct config_option state_options[] = {CHANGE_ID_OPTION,
                                                      LEDGER_OPTIONS(struct terms_options)};
+static const struct config_option seal_options[] = {
+    OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
+           "seal even an account that ends below its floor or above its ceiling",
+           .flag_only = true),
+    CHANGE_ID_OPTION,
+    LEDGER_OPTIONS(struct terms_options),
+};
 
-#define STATE_TABLE(word, text)                                                              \
+#define STATE_TABLE(word, options, text)                                                     \
     {                                                                                        \
         .command = "ledger " word,                                                           \
         .synopsis =                                                                          \
             text " It takes the accounts in turn, and stops at the first failure. It needs " \
                  "the permission ledger-admin." EXIT_CODES,                                  \
-        .examples = "  flotilla ledger " word " shop ada\n", TABLE_OPTIONS(state_options),   \
+        .examples = "  flotilla ledger " word " shop ada\n", TABLE_OPTIONS(options),         \
         LEDGER_OPERANDS(struct terms_options, " ACCOUNT...", 2, SIZE_MAX)                    \
     }
 
-static const struct config_table freeze_table =
-    STATE_TABLE("freeze", "Freezes accounts, so that they can receive, but not pay. This also ends "
-                          "an account's import.");
+static const struct config_table freeze_table = STATE_TABLE(
+    "freeze", state_options, "Freezes accounts, so that they can receive, but not pay.");
 static const struct config_table unfreeze_table =
-    STATE_TABLE("unfreeze", "Lets frozen accounts pay again.");
+    STATE_TABLE("unfreeze", state_options, "Lets frozen accounts pay again.");
 static const struct config_table seal_table =
-    STATE_TABLE("seal", "Ends the import of accounts for good, so that they take live transfers.");
-static const struct config_table close_table = STATE_TABLE(
-    "close", "Closes accounts for good. They must have no balance, and nothing held. Their "
-             "statements stay.");
+    STATE_TABLE("seal", seal_options,
+                "Ends the import of accounts for good, so that they take live transfers.");
+static const struct config_table close_table =
+    STATE_TABLE("close", state_options,
+                "Closes accounts for good. They must have no balance, and nothing held. Their "
+                "statements stay.");
 
 static int print_reply(struct ledger_session *session, const struct ledger_reply *reply) {
     struct buf text = {0};
@@ -220,12 +229,30 @@ static int update_account(struct ledger_session *session, void *target) {
 
 /* ---- states ---- */
 
+/* A balance beyond a bound suggests that history is wrong or missing, which a seal makes final. */
+static int check_before_seal(struct ledger_session *session, struct slice id) {
+    const struct ledger_reply *found = ledger_ask_for_account(session, id);
+    if (found->result != LEDGER_DONE) return print_reply(session, found);
+    const struct ledger_account *account = found->accounts;
+    const txn_amount posted = ledger_posted(account->balances.available, account->balances.held);
+    if (account->terms.state != LEDGER_IMPORTING ||
+        !ledger_is_beyond_bound(&account->terms, posted))
+        return CMD_OK;
+    ledger_complain_of_bound(session, id, &account->terms, posted);
+    common_complain_text(session->command,
+                         "it is not sealed, since its history could then never be corrected. "
+                         "Import what is missing, or change the bound with `flotilla ledger "
+                         "update`; if both are right, add --force");
+    return CMD_FAILED;
+}
+
 static int set_state(struct ledger_session *session, const struct terms_options *options,
                      struct slice id) {
     struct ledger_request request = {
         .op = LEDGER_UPDATE_ACCOUNT, .id = id, .change.seals = options->seals};
     if (!options->seals) request.change.terms.state = options->state;
-    return change(session, options, request);
+    const int checked = options->seals && !options->force ? check_before_seal(session, id) : CMD_OK;
+    return checked == CMD_OK ? change(session, options, request) : checked;
 }
 
 static void warn_of_untried(const struct ledger_session *session, size_t first) {

@@ -24,7 +24,7 @@
 
 struct options {
     struct kv_options kv;
-    bool dry_run, seal, continues_day, minor_units, major_units;
+    bool dry_run, seal, force, continues_day, minor_units, major_units;
     char *currency, *decimals, *account, *counter_account, *id_prefix;
     char *opening_balance, *closing_balance;
     struct config_list outside, more_files;
@@ -45,8 +45,12 @@ struct options {
 
 static const struct config_option option_table[] = {
     FLAG("dry-run", dry_run, "check the file, but write nothing"),
-    FLAG("seal", seal,
-         "at the end, let the file's accounts take live transfers, and never an import again"),
+    OPTION_OF(struct options, "seal", CONFIG_BOOL, seal, "false", "", 0, 0,
+              "at the end, let the file's accounts take live transfers, and never an import again",
+              .flag_only = true),
+    OPTION_OF(struct options, "force", CONFIG_BOOL, force, "false", "", 0, 0,
+              "with --seal: seal even accounts that end below their floor or above their ceiling",
+              .flag_only = true),
     OPTION_OF(struct options, "continues-day", CONFIG_BOOL, continues_day, "false", "", 0, 0,
               "the file adds transfers to an account's last day, and corrects none of that day",
               .flag_only = true),
@@ -454,6 +458,8 @@ static int run(struct ledger_session *session, void *target) {
     int exit_code = count > 1 ? prepare_files(options, parts, job) : prepare_file(options, job);
     if (exit_code == CMD_OK) exit_code = judge(job);
     if (exit_code == CMD_OK && !options->continues_day) exit_code = import_check_restating(job);
+    if (exit_code == CMD_OK && options->seal && !options->force)
+        exit_code = import_check_bounds(job);
     if (exit_code == CMD_OK && !options->dry_run) exit_code = write_all(options, job);
     if (exit_code == CMD_OK) import_report_result(job, options->dry_run);
     for (size_t i = 0; i < job->file_count; i++)

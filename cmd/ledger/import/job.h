@@ -203,6 +203,8 @@ bool import_has_checked_balances(const struct import_job *job); /* of all its fi
 
 void import_report_layout(const struct import_job *job);
 void import_append_shell_word(struct buf *out, struct slice word); /* after a blank */
+/* Before anything is written: refuses to seal an account that would end beyond a bound. */
+int import_check_bounds(const struct import_job *job);
 void import_report_result(const struct import_job *job, bool is_dry_run);
 
 /* ---- records.c: what the sorters hold ---- */

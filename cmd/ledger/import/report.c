@@ -1,7 +1,7 @@
 /* What an import tells: how it reads the file, and what has become of the ledger. */
 #include <inttypes.h>
 
-#include "cmd/ledger/decimal.h"
+#include "cmd/ledger/bounds.h"
 #include "cmd/ledger/import/job.h"
 #include "cmd/moment.h"
 #include "ledger/files/scan.h"
@@ -34,30 +34,33 @@ void import_report_layout(const struct import_job *job) {
     buf_done(&unused);
 }
 
-/* An import checks no bounds, but the live transfers after it do. */
-static void warn_of_bounds(const struct import_job *job) {
-    const char *command = job->session->command;
-    struct buf amount = {0};
+/* Names the accounts that end beyond a bound, and counts them. */
+static uint64_t tell_of_bounds(const struct import_job *job) {
     uint64_t count = 0;
     for (size_t i = 0; i < job->account_count; i++) {
         const struct import_account *account = job->accounts[i];
-        const struct ledger_terms *terms = &account->terms;
-        const bool is_below = terms->floor.is_set && account->posted < terms->floor.amount;
-        const bool is_above = terms->ceiling.is_set && account->posted > terms->ceiling.amount;
-        if ((!is_below && !is_above) || ++count > IMPORT_ACCOUNTS_SHOWN_MAX) continue;
-        buf_clear(&amount);
-        ledger_decimal_append(&amount, account->posted, terms->decimals);
-        common_complain_text(command,
-                             "account %.*s ends at %s %s, %s; `flotilla ledger update` changes "
-                             "that bound",
-                             IMPORT_TEXT(account->node.key), buf_text(&amount), terms->currency,
-                             is_below ? "below its floor, and cannot pay"
-                                      : "above its ceiling, and cannot receive");
+        if (account->terms.state != LEDGER_IMPORTING ||
+            !ledger_is_beyond_bound(&account->terms, account->posted))
+            continue;
+        if (++count <= IMPORT_ACCOUNTS_SHOWN_MAX)
+            ledger_complain_of_bound(job->session, account->node.key, &account->terms,
+                                     account->posted);
     }
     if (count > IMPORT_ACCOUNTS_SHOWN_MAX)
-        common_complain_text(command, "%" PRIu64 " more accounts end beyond a bound",
+        common_complain_text(job->session->command, "%" PRIu64 " more accounts end beyond a bound",
                              count - IMPORT_ACCOUNTS_SHOWN_MAX);
-    buf_done(&amount);
+    return count;
+}
+
+int import_check_bounds(const struct import_job *job) {
+    if (tell_of_bounds(job) == 0) return CMD_OK;
+    common_complain_text(
+        job->session->command,
+        "nothing was written, since --seal would make that history final. Add what is missing, "
+        "such as --opening-balance, name a new account for the outside world with --outside, or "
+        "import without --seal and change the bound with `flotilla ledger update`; if balances and "
+        "bounds are right, add --force");
+    return CMD_FAILED;
 }
 
 struct counts {
@@ -150,7 +153,10 @@ void import_report_result(const struct import_job *job, bool is_dry_run) {
         counts.new_accounts += !job->accounts[i]->exists;
         counts.importing += job->accounts[i]->terms.state == LEDGER_IMPORTING;
     }
-    warn_of_bounds(job);
+    if (tell_of_bounds(job) > 0)
+        common_complain_text(job->session->command,
+                             "before the seal, import what is missing, or change the bound with "
+                             "`flotilla ledger update`");
     if (job->session->options->json)
         print_json(job, is_dry_run, counts);
     else

@@ -79,7 +79,8 @@ class Drafts(unittest.TestCase):
         self.ledger("discard", "--yes")
         self.assertIn(with_card[-1], self.ledger("import", giro, *GIRO, *with_card[:-1], code=1))
         for count in 7, 0:
-            said = self.ledger("import", giro, *GIRO, *with_card, "--and", later, *GIRO, "--seal")
+            said = self.ledger("import", giro, *GIRO, *with_card, "--and", later, *GIRO, "--seal",
+                               "--force")
             self.assertIn(f"imported {count} transfers", said)
             self.assertRegex(said, r"giro .*9\.00 .*3\.00 .*6\.00")
         self.assertEqual(self.balances(), {"giro": 600, "card": -700, "world": 100})

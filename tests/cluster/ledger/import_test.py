@@ -108,7 +108,7 @@ class Import(unittest.TestCase):
 
     def test_made_up_ids_never_change_and_book_nothing_twice(self) -> None:
         rows = "date,from,to,amount\n2024-01-01 00:00,bank,ada,5.00\n"
-        self.load(rows, *EUR, "--time-zone", "UTC")
+        self.load(rows, *EUR, "--time-zone", "UTC", "--outside", "bank")
         self.assertIn("another date, which was done",
                       self.refusal(rows, "--time-zone", "EST5EDT"))
         self.assertEqual(self.load(rows, "--time-zone", "UTC", "--seal")["sealed"], 2)
@@ -200,7 +200,7 @@ class Import(unittest.TestCase):
 
     def test_a_seal_names_the_accounts_of_other_files(self) -> None:
         head = "date,from,to,amount\n"
-        self.load(head + "2023-01-01,bank,ada's old,1.00\n", *EUR)
+        self.load(head + "2023-01-01,bank,ada's old,1.00\n", *EUR, "--outside", "bank")
         rows = head + "2024-01-01,bank,new,1.00\n"
         said = self.ledger("import", "-", *EUR, "--seal", text=rows)[0]
         self.assertIn("1 other account takes no live transfers", said)
@@ -220,6 +220,17 @@ class Import(unittest.TestCase):
                               stdout=subprocess.PIPE)
         self.assertRegex(done.stdout, r"(?s)sealed 3 accounts.*50\.00")
 
+    def test_an_account_beyond_its_floor_is_sealed_only_by_force(self) -> None:
+        rows = "date,from,to,amount\n2024-01-01,bank,ada,1.00\n2024-01-02,ada,bob,3.00\n"
+        self.assertRegex(self.refusal(rows, *EUR, "--seal"), "(?s)ada ends at -2.00 .*--force")
+        self.assertEqual(self.balances(), {})
+        self.load(rows, *EUR, "--outside", "bank")
+        self.ledger("seal", "bank", "bob")
+        self.assertIn("--force", self.ledger("seal", "ada", code=1)[1])
+        self.ledger("seal", "ada", "--force")
+        self.ledger("seal", "ada")
+        self.assertEqual(self.load(rows, "--seal")["importing"], 0)
+
     def test_an_interrupted_import_goes_on(self) -> None:
         draw = random.Random(1)
         expected: collections.Counter[str] = collections.Counter()
@@ -234,7 +245,7 @@ class Import(unittest.TestCase):
         self.ledger("open", "a", "EUR")  # so the import goes by calls
         expected["a"] = 0
         oldest = min(lines[1:]).split(",")[1]
-        flags = (str(self.file), *EUR, "--date-format", "unix", "--seal")
+        flags = (str(self.file), *EUR, "--date-format", "unix", "--seal", "--force")
         with subprocess.Popen([cluster.BIN, "ledger", "import", self.name, *flags],
                               env=self.environment, stdout=subprocess.DEVNULL) as first:
             probe = ["ledger", "entries", self.name, oldest, "--json", "--timeout-ms", "60000",

@@ -252,7 +252,7 @@ class Unfinished(unittest.TestCase):
         self.assertIn("still holds other accounts, such as a0", told)
         self.assertNotIn("that ends", told)
         self.ledger("seal", "giro")
-        self.refusal("seal", "a0")
+        self.refusal("seal", "a0", "--force")
 
     def test_an_import_into_very_many_accounts_is_given_up_as_a_whole(self) -> None:
         self.import_pairs(1002)
