@@ -41,6 +41,7 @@ static const char *sell(struct flotilla *db, const char *order, long seats, long
     int64_t hold = 0;
     enum flotilla_code code = hold_seats(db, order, seats, seconds, &hold);
     if (flotilla_last(db)->refusal == FLOTILLA_REFUSAL_BOUND) return "sold out";
+    if (flotilla_last(db)->refusal == FLOTILLA_REFUSAL_ENDED) return "too late";
     if (code != FLOTILLA_OK) return NULL;
     printf("held; press Enter within %ld s to buy\n", seconds);
     if (fflush(stdout) != 0 || getchar() != '\n') return "not bought";

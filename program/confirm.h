@@ -2,11 +2,12 @@
 #ifndef FLOTILLA_PROGRAM_CONFIRM_H
 #define FLOTILLA_PROGRAM_CONFIRM_H
 
-#include "base/config/config.h"
+#include "program/common.h"
 
 /* Entry of an option table whose struct has `bool yes`. */
-#define CONFIRM_OPTION(type) \
-    { "yes", CONFIG_BOOL, offsetof(type, yes), "false", "", 0, 0, "do not ask for confirmation" }
+#define CONFIRM_OPTION(type)                                                                   \
+    OPTION_OF(type, "yes", CONFIG_BOOL, yes, "false", "", 0, 0, "do not ask for confirmation", \
+              .flag_only = true)
 
 /* Whether `command` may go on. `format` makes a sentence, without a full stop, that says what will
  * happen. Unless `yes`, blocks until the terminal answers; standard input that is no terminal is

@@ -99,67 +99,44 @@ size_t key_form_word_len(struct key_form form, struct slice line) {
     return len;
 }
 
-const char *key_form_hint(struct key_form form, struct slice line, size_t word_len) {
+/* Also with Python's quotes, or with none after a shell has taken them. In a statement, a blank
+ * may have ended the word within the tuple. */
+static bool looks_like_tuple(struct slice line, size_t word_len) {
+    const struct slice word = config_text_trim(slice_make(line.data, word_len));
+    if (word.len == 0) return false;
+    const uint8_t last = word.data[word.len - 1];
+    return (word.data[0] == '(' && (last == ')' || last == ',')) ||
+           slice_has_prefix(word, SLICE_LITERAL("(\"")) ||
+           tuple_len(config_text_trim(line)) >= word.len;
+}
+
+const char *key_form_doubt(struct key_form form, struct slice line, size_t word_len) {
     if (form.hex || form.tuple || form.escaped) return NULL;
-    if (slice_has_prefix(line, SLICE_LITERAL("(")) && tuple_len(line) >= word_len)
-        return "note: a key looks like a tuple, but is taken as it is typed; --tuple packs it";
+    if (looks_like_tuple(line, word_len))
+        return "looks like a tuple, but as text it is none of that tuple's keys; give --tuple, or "
+               "--escaped if you mean the text";
     for (size_t at = 0; at < word_len; at++)
         if (has_byte_escape_at(line, at))
-            return "note: a key looks escaped, but is taken as it is typed; --escaped reads \\xHH "
-                   "as a byte";
+            return "looks escaped, but as text it is another key; give --escaped, and write \\\\ "
+                   "if you mean a backslash";
     return NULL;
 }
 
-static bool take(struct key_form form, const char *what, const char *text, struct buf *key,
-                 struct buf *error) {
+bool key_form_take(struct key_form form, const char *what, const char *text, struct buf *key,
+                   struct buf *error) {
+    const struct slice typed = slice_from_text(text);
+    const char *doubt = key_form_doubt(form, typed, typed.len);
     struct buf problem = {0};
-    const bool is_read = key_form_parse(form, slice_from_text(text), key, &problem);
-    if (!is_read) buf_printf(error, "%s '%s' %s", what, text, buf_text(&problem));
+    const bool is_read = !doubt && key_form_parse(form, typed, key, &problem);
+    if (!is_read) buf_printf(error, "%s '%s' %s", what, text, doubt ? doubt : buf_text(&problem));
     buf_done(&problem);
     return is_read;
 }
 
 bool key_form_read(struct key_form form, const char *command, const char *what, const char *text,
                    struct buf *key) {
-    const char *hint = key_form_hint(form, slice_from_text(text), strlen(text));
-    if (hint) common_complain_text(command, "%s", hint);
     struct buf error = {0};
-    const bool is_read = take(form, what, text, key, &error);
-    if (!is_read) common_complain(command, &error);
-    buf_done(&error);
-    return is_read;
-}
-
-/* Also with Python's quotes, or with none after a shell has taken them. */
-static bool looks_like_tuple(struct slice text) {
-    text = config_text_trim(text);
-    if (text.len == 0) return false;
-    return (text.data[0] == '(' && text.data[text.len - 1] == ')') ||
-           slice_has_prefix(text, SLICE_LITERAL("(\"")) || tuple_len(text) == text.len;
-}
-
-bool key_form_take_prefix(struct key_form form, const char *what, const char *text,
-                          struct buf *prefix, struct buf *error) {
-    const struct slice typed = slice_from_text(text);
-    if (!form.hex && !form.tuple && !form.escaped && looks_like_tuple(typed))
-        buf_printf(error,
-                   "%s '%s' looks like a tuple, but as text it covers none of that tuple's keys; "
-                   "give --tuple, or --escaped if you mean the text",
-                   what, text);
-    else if (key_form_hint(form, typed, typed.len))
-        buf_printf(error,
-                   "%s '%s' looks escaped, but as text it covers other keys; give --escaped, and "
-                   "write \\\\ if you mean a backslash",
-                   what, text);
-    else
-        return take(form, what, text, prefix, error);
-    return false;
-}
-
-bool key_form_read_prefix(struct key_form form, const char *command, const char *what,
-                          const char *text, struct buf *prefix) {
-    struct buf error = {0};
-    const bool is_read = key_form_take_prefix(form, what, text, prefix, &error);
+    const bool is_read = key_form_take(form, what, text, key, &error);
     if (!is_read) common_complain(command, &error);
     buf_done(&error);
     return is_read;

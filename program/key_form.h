@@ -33,25 +33,23 @@ struct key_form {
 
 /* ---- reading ---- */
 
-/* Appends the key of an operand or an option, which `what` names. Only the empty text gives the
- * empty key. It says what is wrong, and gives the hint. */
+/* Appends the key, prefix or bound of an operand or an option, which `what` names. Only the empty
+ * text gives the empty key. One that seems to lack its flag is refused, because a command would
+ * miss the keys that were meant, and succeed. It says what is wrong. */
 bool key_form_read(struct key_form form, const char *command, const char *what, const char *text,
                    struct buf *key) MUST_CHECK;
-/* The same for a prefix or the bound of a span. One that seems to lack its flag is refused,
- * because a command would find none of the keys that were meant, and succeed. */
-bool key_form_read_prefix(struct key_form form, const char *command, const char *what,
-                          const char *text, struct buf *prefix) MUST_CHECK;
 /* The same, but what is wrong is appended to `error`. */
-bool key_form_take_prefix(struct key_form form, const char *what, const char *text,
-                          struct buf *prefix, struct buf *error) MUST_CHECK;
-/* Any key, without a word on standard error. False: `problem` continues a sentence that begins
+bool key_form_take(struct key_form form, const char *what, const char *text, struct buf *key,
+                   struct buf *error) MUST_CHECK;
+/* Any key, even a doubtful one. False: `problem` continues a sentence that begins
  * with the text. */
 bool key_form_parse(struct key_form form, struct slice text, struct buf *key,
                     struct buf *problem) MUST_CHECK;
 /* The length of the key with which a line goes on: up to a blank that is not part of a tuple. */
 size_t key_form_word_len(struct key_form form, struct slice line);
-/* A sentence if the key with which a line goes on seems to lack its flag; else NULL. */
-const char *key_form_hint(struct key_form form, struct slice line, size_t word_len);
+/* NULL, unless the key with which a line goes on seems to lack its flag. The result continues a
+ * sentence that begins with the key. */
+const char *key_form_doubt(struct key_form form, struct slice line, size_t word_len);
 
 /* Replaces an option's comma-separated tuples by their keys, with \xHH for each byte. False:
  * `error` says what is wrong. */

@@ -75,12 +75,20 @@ static struct slice name_of_variable(struct slice rest, char ret_text[CONFIG_NAM
 static enum status check_variable(const struct config_table *const *tables, size_t table_count,
                                   struct slice variable, struct slice name, struct buf *error) {
     const struct config_option *nearest = NULL;
+    const struct config_option *flag = NULL;
     size_t distance_max = CONFIG_TYPING_ERRORS_MAX;
     for (size_t i = 0; i < table_count; i++) {
         const struct config_option *option = config_find_option(tables[i], name);
         if (option && !config_is_flag_only(option)) return STATUS_OK;
+        if (option) flag = option;
         option = config_nearest_option(tables[i], name, &distance_max);
         if (option && !config_is_flag_only(option)) nearest = option;
+    }
+    if (flag && flag->kind == CONFIG_BOOL) {
+        buf_printf(error,
+                   "%.*s in the environment has no effect; unset it, and give --%s as a flag",
+                   (int)variable.len, (const char *)variable.data, flag->name);
+        return STATUS_INVALID;
     }
     buf_printf(error, "%.*s in the environment is not an option of any command; ",
                (int)variable.len, (const char *)variable.data);

@@ -118,7 +118,12 @@ def reservation(id: str, amount: int, scope: str | None = None) -> Order:
 
 def hold(id: str, seats: int, is_confirmed: bool) -> Order:
     def send(db: Client) -> Outcome:
-        held = db.hold(add(SEATS, seats), ttl=HOLD_S, idempotency_key=id, fingerprint=id)
+        try:
+            held = db.hold(add(SEATS, seats), ttl=HOLD_S, idempotency_key=id, fingerprint=id)
+        except flotilla.Refused as refusal:
+            if is_confirmed or refusal.state != "released":
+                raise
+            return Outcome(replayed=refusal.replayed)
         if is_confirmed:
             db.confirm(held.id, idempotency_key=f"confirm {id}", fingerprint=id)
             return Outcome(replayed=held.replayed, added={SEATS: seats})

@@ -773,7 +773,8 @@ enum flotilla_code flotilla_ledger_open(const struct flotilla_ledger *ledger, co
                                         const struct flotilla_account_options *options);
 enum flotilla_code flotilla_ledger_update(const struct flotilla_ledger *ledger, const char *id,
                                           const struct flotilla_account_options *options);
-/* These set the state to FROZEN, OPEN, OPEN and CLOSED. Each of them ends an import for good. */
+/* These set the state to FROZEN, OPEN, OPEN and CLOSED. Only a seal ends an import, and it leaves
+ * any other account as it is. The other three are declined while the account is importing. */
 enum flotilla_code flotilla_ledger_freeze(const struct flotilla_ledger *ledger, const char *id);
 enum flotilla_code flotilla_ledger_unfreeze(const struct flotilla_ledger *ledger, const char *id);
 enum flotilla_code flotilla_ledger_seal(const struct flotilla_ledger *ledger, const char *id);
@@ -979,7 +980,8 @@ enum flotilla_code flotilla_write_with_lease(struct flotilla *db, int64_t lease,
 
 /* As flotilla_write. After `ttl_ms` the command's adds are undone, once, unless a confirmation
  * commits before that give-back does. Its other operations stay. A repetition returns the same
- * hold, even if that has ended: see the report's `hold_state`. */
+ * hold if that is open or confirmed. Otherwise it has the refusal ENDED, with the report's
+ * `hold_state`, and still sets `ret_hold`. */
 enum flotilla_code flotilla_hold_reserve(struct flotilla *db, uint64_t ttl_ms,
                                          const struct flotilla_command *command,
                                          const struct flotilla_write_options *options,

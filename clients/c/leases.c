@@ -162,6 +162,18 @@ static bool view_steps(struct flotilla *db, const struct flotilla_command *comma
     return true;
 }
 
+/* The report keeps all else that it says of the first attempt. */
+static enum flotilla_code report_lost_hold(struct flotilla *db) {
+    struct buf text = {0};
+    buf_printf(&text, "nothing is reserved: an earlier attempt has made this hold, which %s",
+               kv_hold_loss(db->leases.answer->state));
+    db->reports.code = FLOTILLA_REFUSED;
+    db->reports.last.refusal = FLOTILLA_REFUSAL_ENDED;
+    db->reports.last.text = arena_copy_text(library_report_arena(db), slice_from_buf(&text));
+    buf_done(&text);
+    return FLOTILLA_REFUSED;
+}
+
 enum flotilla_code flotilla_hold_reserve_with(struct flotilla *db, uint64_t ttl_ms,
                                               const struct flotilla_command *command,
                                               const struct flotilla_hold_options *hold_options,
@@ -181,8 +193,9 @@ enum flotilla_code flotilla_hold_reserve_with(struct flotilla *db, uint64_t ttl_
     request.step_count = on_confirm.count;
     request.steps = on_confirm.ops;
     enum flotilla_code code = ask_to_write(db, request, command, options);
-    if (code == FLOTILLA_OK) *ret_hold = db->leases.answer->lease.id;
-    return code;
+    if (code != FLOTILLA_OK) return code;
+    *ret_hold = db->leases.answer->lease.id;
+    return kv_hold_is_lost(db->leases.answer->state) ? report_lost_hold(db) : FLOTILLA_OK;
 }
 
 enum flotilla_code flotilla_hold_confirm(struct flotilla *db, int64_t hold,

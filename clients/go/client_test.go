@@ -373,7 +373,8 @@ func TestAStolenLockIsNotHeld(t *testing.T) {
 func TestHolds(t *testing.T) {
 	take := flotilla.Reservation{Steps: steps{flotilla.Add("held", -10)}, TTL: time.Hour,
 		OnRelease: []flotilla.Operation{flotilla.Put("voided", nil)}}
-	hold := must(db.Hold(ctx, take))
+	once := flotilla.IdempotencyKey("a hold that is released")
+	hold := must(db.Hold(ctx, take, once))
 	equal(t, must(flotilla.ParseHoldID(hold.ID.String())), hold.ID)
 	equal(t, must(db.Extend(ctx, hold.ID, 3*time.Hour)) > 2*time.Hour, true)
 	equal(t, must(db.Holds(ctx))[0].GiveBack, "[{held 10}]")
@@ -386,6 +387,9 @@ func TestHolds(t *testing.T) {
 	var refusal *flotilla.RefusedError
 	errors.As(errorOf(db.Confirm(ctx, hold.ID, flotilla.Confirmation{})), &refusal)
 	equal(t, []any{refusal.Reason, refusal.State}, "[ended released]")
+	errors.As(errorOf(db.Hold(ctx, take, once)), &refusal)
+	equal(t, []any{refusal.Reason, refusal.State, refusal.Hold == hold.ID, refusal.Replayed},
+		"[ended released true true]")
 	equal(t, flotilla.ReasonOf(errorOf(db.Write(ctx, steps{flotilla.ConfirmHold(hold.ID)}))),
 		flotilla.ReasonHoldEnded)
 

@@ -73,6 +73,7 @@ type RefusedError struct {
 	Reason        Reason
 	Key           string    // of the step that was refused, if that is known
 	Number        *big.Int  // what the key holds, after ReasonBound of a write
+	Hold          HoldID    // after ReasonEnded of a repeated reservation
 	State         HoldState // after a call on a hold
 	StepsSkipped  bool      // as in HoldStatus
 	Replayed      bool      // as in Written

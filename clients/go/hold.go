@@ -49,7 +49,7 @@ type Reservation struct {
 	GiveBackIgnoresBounds         bool // so a top-up cannot block the give-back of a capped add
 }
 
-// A Hold is a Reservation that is made. A repeated call may find it ended, so look at State.
+// A Hold is a Reservation that is made. A repeated call may find it confirmed already.
 type Hold struct {
 	Written
 	ID    HoldID
@@ -82,7 +82,8 @@ type HoldStatus struct {
 	StepsSkipped bool     // OnRelease or OnLapse was refused, and the amounts are back without it
 }
 
-// Hold makes a reservation.
+// Hold makes a reservation. A repeat is refused with ReasonEnded if its hold is neither open nor
+// confirmed. The first attempt's operations then stay, except for its adds.
 func (c *Client) Hold(ctx context.Context, r Reservation, options ...Option) (Hold, error) {
 	a := c.writing(ctx, r.Steps, options...)
 	answer, err := changeHold(a, "ReserveHold", &kv.LeaseRequest{
@@ -93,7 +94,21 @@ func (c *Client) Hold(ctx context.Context, r Reservation, options ...Option) (Ho
 		OnRelease:             convert(r.OnRelease, Operation.wire),
 		OnLapse:               convert(r.OnLapse, Operation.wire),
 	})
-	return Hold{written(answer.Write), HoldID(answer.Lease.GetId()), stateOf(answer)}, err
+	hold := Hold{written(answer.Write), HoldID(answer.Lease.GetId()), stateOf(answer)}
+	stands := hold.State == HoldOpen || hold.State == HoldConfirmed || hold.State == HoldUntold
+	if err != nil || stands {
+		return hold, err
+	}
+	return Hold{State: HoldUntold}, &RefusedError{
+		Reason:        ReasonEnded,
+		Hold:          hold.ID,
+		State:         hold.State,
+		StepsSkipped:  answer.StepsSkipped,
+		Replayed:      hold.Replayed,
+		StepsDiffered: hold.StepsDiffered,
+		text: "nothing is reserved: an earlier attempt has made this hold, which has ended; " +
+			"its state is " + string(hold.State),
+	}
 }
 
 // Confirm keeps the adds of the hold. It is refused if the hold has lapsed, or was released, or was

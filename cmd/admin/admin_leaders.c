@@ -203,8 +203,8 @@ static int run(const struct command_args *args, int (*carry_out)(struct session 
     int exit_code = CMD_USAGE;
     if (admin_asker_init(&session.asker, args->table->command, options->placement,
                          options->timeout_ms) &&
-        (!options->prefix || key_form_read_prefix(options->form, args->table->command, "--prefix",
-                                                  options->prefix, &session.prefix)))
+        (!options->prefix || key_form_read(options->form, args->table->command, "--prefix",
+                                           options->prefix, &session.prefix)))
         exit_code = carry_out(&session);
     buf_done(&session.prefix);
     admin_asker_done(&session.asker);

@@ -62,7 +62,8 @@ static const struct config_option remove_options[] = {
     MEMBERS_MEMBER("id, name or address of the member to remove"),
     CONFIRM_OPTION(struct members_options),
     OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
-           "remove it even if fewer than a majority of the others are reachable"),
+           "remove it even if fewer than a majority of the others are reachable",
+           .flag_only = true),
     MEMBERS_SHARED("30"),
 };
 

@@ -67,7 +67,8 @@ static const struct config_option remove_options[] = {
     OPTION("node", CONFIG_TEXT, from, NULL, "", 0, 0,
            "name or id of the node that loses its replica; it may be down"),
     OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
-           "proceed even if one more node failure would then make the range unavailable"),
+           "proceed even if one more node failure would then make the range unavailable",
+           .flag_only = true),
     REPLICAS_SHARED("60"),
 };
 

@@ -92,8 +92,8 @@ static uint32_t parse_permissions(const char *list) {
 /* These leave what is wrong in `session->error`. */
 static void read_prefix(struct session *session, size_t idx) {
     struct access_change *change = &session->request.access;
-    if (key_form_take_prefix(session->options.form, "PREFIX", operand(session, idx),
-                             &session->prefix, &session->error))
+    if (key_form_take(session->options.form, "PREFIX", operand(session, idx), &session->prefix,
+                      &session->error))
         change->prefix = slice_from_buf(&session->prefix);
 }
 

@@ -211,9 +211,10 @@ static const struct config_option list_options[] = {
 
 static const struct config_option drop_options[] = {
     OPTION_OF(struct options, "yes", CONFIG_BOOL, yes, "false", "", 0, 0,
-              "do not ask for confirmation"),
+              "do not ask for confirmation", .flag_only = true),
     OPTION_OF(struct options, "forget", CONFIG_BOOL, forget, "false", "", 0, 0,
-              "also free the name, so that `feed run` can create a new feed with it"),
+              "also free the name, so that `feed run` can create a new feed with it",
+              .flag_only = true),
     JOB_CLUSTER_OPTIONS(struct options),
 };
 

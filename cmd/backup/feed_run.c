@@ -52,7 +52,8 @@ static const struct config_option feed_options[] = {
            "begin a new feed after this version or time instead of now; an existing feed continues "
            "from its position"),
     FLAG("once", once, "deliver the changes up to now, then exit"),
-    FLAG("new-sink", new_sink, "let an existing feed continue in another sink"),
+    OPTION("new-sink", CONFIG_BOOL, new_sink, "false", "", 0, 0,
+           "let an existing feed continue in another sink", .flag_only = true),
     OPTION("share-files", CONFIG_BOOL, share_files, "false", "", 0, 0,
            "let other accounts read the files in a directory, as far as the umask allows",
            .flag_only = true),
@@ -142,7 +143,7 @@ static const char *parse_sink_and_prefix(struct run *run) {
 
 static bool configure(struct run *run, struct buf *error) {
     const struct feed_options *options = run->options;
-    if (!key_form_take_prefix(options->form, "--prefix", options->prefix, &run->prefix, error))
+    if (!key_form_take(options->form, "--prefix", options->prefix, &run->prefix, error))
         return false;
     const char *name = options->name.items[0].text, *problem = parse_sink_and_prefix(run);
     struct moment after = {0};

@@ -35,7 +35,8 @@ static const struct config_option restore_options[] = {
            "write only the keys with this prefix, into a cluster that may be in use"),
     OPTION("into", CONFIG_TEXT, into, "", "", 0, 0, "replace --prefix by this in every key"),
     OPTION("overwrite", CONFIG_BOOL, overwrite, "false", "", 0, 0,
-           "with --prefix: replace existing keys; those that the backup lacks stay"),
+           "with --prefix: replace existing keys; those that the backup lacks stay",
+           .flag_only = true),
     OPTION(
         "missing-only", CONFIG_BOOL, missing_only, "false", "", 0, 0,
         "with --prefix: write only the keys that do not exist, and leave the others as they are"),
@@ -98,7 +99,7 @@ struct run {
 static bool parse_prefix(const struct run *run, const char *flag, const char *text,
                          struct buf *out) {
     struct buf *error = &run->job->error;
-    if (!key_form_take_prefix(run->options->form, flag, text, out, error)) return false;
+    if (!key_form_take(run->options->form, flag, text, out, error)) return false;
     if (out->len > TXN_KEY_BYTES_MAX)
         buf_printf(error, "%s has %zu bytes, and a key has %u at most", flag, out->len,
                    TXN_KEY_BYTES_MAX);

@@ -24,6 +24,8 @@ struct options {
 
 #define FLAG(name, help) \
     OPTION_OF(struct options, #name, CONFIG_BOOL, name, "false", "", 0, 0, help)
+#define CONSENT(name, field, help) \
+    OPTION_OF(struct options, name, CONFIG_BOOL, field, "false", "", 0, 0, help, .flag_only = true)
 
 static const struct config_option follow_options[] = {
     JOB_TARGET_OPTIONS(struct options, "from"),
@@ -48,9 +50,10 @@ static const struct config_option switch_options[] = {
     JOB_OPTIONAL_TARGET_OPTIONS(struct options),
     FLAG(cancel,
          "serve clients again; if a promotion has closed the backup, close the cluster instead"),
-    FLAG(force, "with --cancel and without --from: you know that no standby is open, or will be"),
-    OPTION_OF(struct options, "abandon-feeds", CONFIG_BOOL, abandon_feeds, "false", "", 0, 0,
-              "switch although some feeds are too far behind to go on at the standby"),
+    CONSENT("force", force,
+            "with --cancel and without --from: you know that no standby is open, or will be"),
+    CONSENT("abandon-feeds", abandon_feeds,
+            "switch although some feeds are too far behind to go on at the standby"),
     JOB_RETRY_OPTION(struct options,
                      "give up when the backup stands still, or the cluster fails, for this long"),
     FLAG(json, "print the result as JSON"),
@@ -75,13 +78,12 @@ static const struct config_table switch_table = {
 static const struct config_option promote_options[] = {
     JOB_OPTIONAL_TARGET_OPTIONS(struct options),
     FLAG(planned, "change nothing unless the primary has finished `standby switch`"),
-    FLAG(force,
-         "in place of --from, if the backup is lost or damaged: open at the last whole moment"),
+    CONSENT("force", force,
+            "in place of --from, if the backup is lost or damaged: open at the last whole moment"),
     FLAG(drill, "open this cluster for tests, and leave the backup and the primary alone; --from "
                 "is optional"),
-    OPTION_OF(struct options, "replace-primary", CONFIG_BOOL, replace_primary, "false", "", 0, 0,
-              "close the primary even if it is alive, and do not wait to see whether it is",
-              .flag_only = true),
+    CONSENT("replace-primary", replace_primary,
+            "close the primary even if it is alive, and do not wait to see whether it is"),
     JOB_TEMP_DIR_OPTION(struct options),
     JOB_RETRY_OPTION(struct options,
                      "give up when the backup's location or the cluster fails for this long"),

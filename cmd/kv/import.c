@@ -208,8 +208,7 @@ static int import_path(struct import *import, const char *path) {
 /* False: said what is wrong. */
 static bool choose_prefix(struct import *import, struct buf *bytes) {
     const struct key_form form = kv_key_form(&import->options->kv);
-    if (!key_form_read_prefix(form, "import", "--prefix", import->options->prefix, bytes))
-        return false;
+    if (!key_form_read(form, "import", "--prefix", import->options->prefix, bytes)) return false;
     const struct slice prefix = slice_from_buf(bytes);
     import->prefix = (struct key_prefix){prefix, form.tuple};
     if (!form.tuple || prefix.len == 0 || key_form_is_tuple(form, prefix)) return true;

@@ -93,7 +93,10 @@ static const struct config_option import_option_table[] = {
     {"header", CONFIG_BOOL, offsetof(struct import_options, header), "true", "", 0, 0,
      "CSV: the first line is a header; with --no-header it is a row of key and value"},
     {"accept-damage", CONFIG_BOOL, offsetof(struct import_options, accept_damage), "false", "", 0,
-     0, "copy a ledger although its books were unsound at the source", .flag_only = true},
+     0,
+     "copy a ledger although its books were unsound at the source, or it may lack transfers that "
+     "were deleted here, whose ids could then pay again",
+     .flag_only = true},
     {"key-file", CONFIG_PATH, offsetof(struct import_options, key_file), "", "", 0, 0,
      "the file with the key that `ledger archive` has encrypted FILE with; only as a flag"},
     IMPORT_ETCD_OPTIONS(struct import_options),

@@ -59,15 +59,16 @@ struct kv_options {
     "with --idempotency-key: a text that describes the request; a repeat with another " \
     "fingerprint is refused"
 #define KV_SAME_STEPS_HELP "in place of --fingerprint: a repeat with other steps is refused"
-#define KV_IDEMPOTENCY_KEY(type)                                                                   \
-    KV_ENTRY(type, "idempotency-key", CONFIG_TEXT, idempotency_key, "", "", 0, 0,                  \
-             "in place of --request-id: a repeat gets the first outcome, whatever its steps are"), \
-        KV_ENTRY(type, "result", CONFIG_TEXT, result, "", "", 0, 0,                                \
-                 "with --idempotency-key: a text that is stored if this run commits, and that "    \
-                 "every repeat prints"),                                                           \
-        KV_ENTRY(type, "fingerprint", CONFIG_TEXT, fingerprint, "", "", 0, 0,                      \
-                 KV_FINGERPRINT_HELP),                                                             \
-        KV_ENTRY(type, "same-steps", CONFIG_BOOL, same_steps, "false", "", 0, 0,                   \
+#define KV_IDEMPOTENCY_KEY(type)                                                                  \
+    KV_ENTRY(type, "idempotency-key", CONFIG_TEXT, idempotency_key, "", "", 0, 0,                 \
+             "in place of --request-id: a repeat gets the first outcome; without --fingerprint, " \
+             "a write with other operations is refused"),                                         \
+        KV_ENTRY(type, "result", CONFIG_TEXT, result, "", "", 0, 0,                               \
+                 "with --idempotency-key: a text that is stored if this run commits, and that "   \
+                 "every repeat prints"),                                                          \
+        KV_ENTRY(type, "fingerprint", CONFIG_TEXT, fingerprint, "", "", 0, 0,                     \
+                 KV_FINGERPRINT_HELP),                                                            \
+        KV_ENTRY(type, "same-steps", CONFIG_BOOL, same_steps, "false", "", 0, 0,                  \
                  KV_SAME_STEPS_HELP)
 #define KV_SCOPE(type)                                                                           \
     KV_ENTRY(type, "scope", CONFIG_TEXT, scope, "", "", 0, 0,                                    \

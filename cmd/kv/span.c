@@ -19,15 +19,14 @@ bool span_choose(const struct kv_session *session, const char *command,
         return false;
     }
     if (options->prefix[0]) {
-        if (!key_form_read_prefix(form, command, "--prefix", options->prefix, &span->start))
-            return false;
+        if (!key_form_read(form, command, "--prefix", options->prefix, &span->start)) return false;
         key_form_prefix_end(form, slice_from_buf(&span->start), &span->end);
         return true;
     }
     const char *start = operands->count > 0 ? operands->items[0].text : "";
     const char *end = operands->count > 1 ? operands->items[1].text : "";
-    if (!key_form_read_prefix(form, command, "START", start, &span->start) ||
-        !key_form_read_prefix(form, command, "END", end, &span->end))
+    if (!key_form_read(form, command, "START", start, &span->start) ||
+        !key_form_read(form, command, "END", end, &span->end))
         return false;
     const char *doubt = doubt_about(span, options->to_last_key);
     if (doubt) common_complain_text(command, "%s", doubt);

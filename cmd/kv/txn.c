@@ -117,7 +117,6 @@ struct shell {
     uint64_t savepoints[SAVEPOINTS_MAX];
     uint32_t savepoint_count;
     uint64_t ttl_ms;  /* of the puts and inserts that follow; 0: none */
-    bool has_hinted;  /* at a flag for keys; once is enough */
     struct buf error; /* of the statement's notation */
     char where[32];   /* "line 7: " while a statement other than commit runs; else empty */
 };
@@ -276,11 +275,6 @@ static int scan(struct shell *shell, const char *word, char *text, struct write_
     if (write_parts_parse_keys(&item, shell->options->form, parts, &shell->error) != STATUS_OK)
         return CMD_USAGE;
     const struct txn_command *keys = &parts->command;
-    if (parts->hint) {
-        parts->hint = NULL;
-        return refuse(shell, "a key looks like a tuple or escaped, but as text it covers other "
-                             "keys; give --tuple or --escaped, or put it in quotes");
-    }
     if (flag ? keys->op_count != 1 : keys->op_count > 2) return refuse(shell, usage);
     if (keys->op_count == 2 && slice_equal(keys->ops[1].key, SLICE_LITERAL("--to-last-key")))
         return refuse(shell, usage);
@@ -462,8 +456,6 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
         if (parts.command.op_count > 0) keep_id_plain(shell, parts.command.ops[0].key);
         code = check(shell, write_op(shell->txn, &parts, shell->ttl_ms));
     }
-    if (!shell->has_hinted) write_parts_say_hint(&parts, "txn");
-    shell->has_hinted |= parts.hint != NULL;
     write_parts_done(&parts);
     return code;
 }

@@ -39,7 +39,8 @@ static const struct config_table watch_table = {
         "Prints changes to the given keys, or to all keys, until it is interrupted. Each line has "
         "the version, put or delete, the key and the value, separated by tabs and escaped as by "
         "`flotilla scan`. Every version of a key arrives once and in order, even across failures; "
-        "different keys are ordered only with --ordered. "
+        "different keys are ordered only with --ordered. At the end, standard error says which "
+        "--after continues the watch without a gap. "
         "Exit codes: 0 --limit was reached or it was interrupted, "
         "1 the changes since --after are no longer retained, 2 usage error, 3 --router could not "
         "be reached at the start, 5 permission denied.",
@@ -60,7 +61,9 @@ struct watch {
     struct router_interval *intervals;
     uint32_t count;
     uint64_t events;
-    bool done; /* it prints nothing more */
+    uint64_t resume; /* all events up to this version are printed */
+    bool done;       /* it prints nothing more */
+    bool has_failed_output;
     int exit_code;
 };
 
@@ -109,6 +112,8 @@ static void print_event(void *ctx, const struct range_event *event, bool may_be_
     watch->events++;
     bool taken = kv_print_take(watch->session, &out);
     uint64_t limit = watch->options->limit;
+    if (watch->options->ordered && may_be_last) watch->resume = event->version;
+    watch->has_failed_output = !taken;
     watch->done = !taken || (may_be_last && limit > 0 && watch->events >= limit);
     if (watch->done) kv_answered(watch->session);
 }
@@ -117,8 +122,10 @@ static void on_changed(void *ctx, const struct range_event *event) {
     print_event(ctx, event, true);
 }
 
-/* Where to go on after an interruption. */
-static void on_progress(void *ctx, uint64_t version) {}
+static void on_progress(void *ctx, uint64_t version) {
+    struct watch *watch = ctx;
+    if (!watch->done) watch->resume = version;
+}
 
 static void on_over(void *ctx, uint64_t compacted, struct slice why) {
     struct watch *watch = ctx;
@@ -160,8 +167,7 @@ static void on_lost(void *ctx, enum rpc_failover_verdict verdict, struct slice w
 static bool add_interval(struct watch *watch, const char *what, const char *text, bool prefix) {
     struct buf *start = &watch->bounds[2 * watch->count], *end = start + 1;
     const struct key_form form = kv_key_form(&watch->options->kv);
-    if (!(prefix ? key_form_read_prefix : key_form_read)(form, "watch", what, text, start))
-        return false;
+    if (!key_form_read(form, "watch", what, text, start)) return false;
     buf_append(end, slice_from_buf(start));
     if (!prefix)
         buf_append_byte(end, 0);
@@ -199,11 +205,16 @@ static int follow(struct watch *watch) {
     int probed = kv_probe_router("watch", options->kv.router);
     if (probed != CMD_OK) return probed;
     uint64_t after = options->after > 0 ? options->after : RANGE_WATCH_FROM_NOW;
+    watch->resume = after;
     struct watch_client *client =
         watch_client_new(kv_loop(watch->session), options->kv.router, watch->intervals,
                          watch->count, after, options->previous, &events, watch);
     kv_wait(watch->session);
     watch_client_free(client);
+    if (watch->exit_code == CMD_OK && !watch->has_failed_output &&
+        watch->resume != RANGE_WATCH_FROM_NOW)
+        common_complain_text("watch", "to go on without a gap, give --after %" PRIu64,
+                             watch->resume);
     return watch->exit_code;
 }
 

@@ -76,7 +76,6 @@ static int run(struct kv_session *session, void *target) {
     options->kv.priority = kv_priority_named(options->priority);
     const enum status parsed =
         write_parts_parse(&options->parts, kv_key_form(&options->kv), &parts, &error);
-    write_parts_say_hint(&parts, "write");
     if (parsed != STATUS_OK ||
         (options->ttl[0] && !give_ttl(&parts.command, options->ttl, &error))) {
         common_complain("write", &error);

@@ -136,12 +136,13 @@ static bool take_key(struct reader *in, struct slice *ret_key) {
     const struct slice rest = slice_from_text(in->at);
     const struct slice word = slice_make(rest.data, key_form_word_len(in->form, rest));
     if (word.len == 0) return refuse(in, "the key is missing");
-    if (!in->parts->hint) in->parts->hint = key_form_hint(in->form, rest, word.len);
+    const char *doubt = key_form_doubt(in->form, rest, word.len);
     in->at += word.len;
     struct buf key = {0};
     struct buf problem = buf_from_slice(SLICE_LITERAL("the key "));
-    const bool right =
-        key_form_parse(in->form, word, &key, &problem) || refuse(in, buf_text(&problem));
+    if (doubt) buf_printf(&problem, "%s", doubt);
+    const bool right = (!doubt && key_form_parse(in->form, word, &key, &problem)) ||
+                       refuse(in, buf_text(&problem));
     if (right) *ret_key = keep(in, slice_from_buf(&key));
     buf_done(&key);
     buf_done(&problem);
@@ -216,9 +217,6 @@ static bool read_unchanged(struct reader *in, struct txn_guard *guard) {
     guard->kind = TXN_GUARD_UNCHANGED;
     skip_blanks(in);
     const struct slice rest = slice_from_text(in->at);
-    if (*in->at != '"' && key_form_hint(in->form, rest, key_form_word_len(in->form, rest)))
-        return refuse(in, "the key looks like a tuple or escaped, but as text it would guard "
-                          "another key; give --tuple or --escaped, or put it in quotes");
     if (!take_key(in, &guard->key)) return false;
     if (words_left(in) >= 2) {
         if (!take_key(in, &guard->end)) return false;
@@ -392,10 +390,6 @@ enum status write_parts_parse_keys(const struct config_list_item *item, struct k
         if (!take_key(&in, &op->key)) return STATUS_INVALID;
     }
     return STATUS_OK;
-}
-
-void write_parts_say_hint(const struct write_parts *parts, const char *command) {
-    if (parts->hint) common_complain_text(command, "%s", parts->hint);
 }
 
 bool write_parts_parse_ttl(const char *text, uint64_t *ret_ms, struct buf *error) {

@@ -36,7 +36,6 @@ struct write_parts {
     struct router_hold_ends ends; /* its count may be 0 */
     /* Whose value is standard input; NULL: none is. It is the caller's to fill in. */
     struct slice *input;
-    const char *hint; /* for standard error, of a key that seems to lack its flag; NULL: none */
 };
 
 enum txn_op_kind write_parts_kind(struct slice name); /* 0: no operation has the name */
@@ -52,7 +51,6 @@ enum status write_parts_parse_statement(const struct config_list_item *item, str
 /* The same for any number of KEYs: they become operations that have nothing but a key. */
 enum status write_parts_parse_keys(const struct config_list_item *item, struct key_form form,
                                    struct write_parts *ret, struct buf *error) MUST_CHECK;
-void write_parts_say_hint(const struct write_parts *parts, const char *command);
 /* A time to live, such as 30s. False, with a sentence in `error`. */
 bool write_parts_parse_ttl(const char *text, uint64_t *ret_ms, struct buf *error);
 void write_parts_done(struct write_parts *parts);

@@ -13,7 +13,6 @@ struct hold_flags {
         on_lapse[LEASE_HOLD_STEPS_MAX];
     struct lease_amount keep[LEASE_HOLD_ADDS_MAX], step_amounts[LEASE_HOLD_ADDS_MAX];
     struct key_form form;
-    const char *hint; /* as in struct write_parts */
     struct buf error;
 };
 
@@ -23,7 +22,6 @@ static bool parse_op(struct hold_flags *flags, struct config_list_item statement
     struct write_parts parts;
     bool sound =
         write_parts_parse_statement(&statement, flags->form, &parts, &flags->error) == STATUS_OK;
-    if (parts.hint) flags->hint = parts.hint;
     if (sound && parts.input) {
         buf_printf(&flags->error, "the value of a step cannot come from standard input");
         sound = false;
@@ -118,12 +116,6 @@ static bool parse_flags(struct hold_flags *flags, const struct config_list *give
     return sound;
 }
 
-/* A repeated reservation is answered as done, whatever has become of its hold since. */
-static bool has_lost_hold(const struct kv_lease_answer *answer) {
-    return answer->state != LEASE_HOLD_UNTOLD && answer->state != LEASE_HOLD_OPEN &&
-           answer->state != LEASE_HOLD_CONFIRMED;
-}
-
 static int refuse_lost_hold(struct lease_asker *asker) {
     const struct kv_lease_answer *answer = asker->answer;
     struct router_once once;
@@ -131,10 +123,7 @@ static int refuse_lost_hold(struct lease_asker *asker) {
     common_complain_text(asker->name,
                          "nothing is reserved: an earlier attempt has made the hold %016" PRIx64
                          ", which %s. To reserve again, use a new %s",
-                         (uint64_t)answer->lease.id,
-                         answer->state == LEASE_HOLD_UNKNOWN
-                             ? "has ended, perhaps by its confirmation"
-                             : kv_hold_absence(answer->state),
+                         (uint64_t)answer->lease.id, kv_hold_loss(answer->state),
                          kv_once(asker->session, &once) ? "--idempotency-key" : "--request-id");
     return CMD_FAILED;
 }
@@ -167,8 +156,6 @@ static int send_parts(struct lease_asker *asker, struct lease_question question,
         parse_flags(&flags, &options->parts, &question) &&
         (flags.write.count == 0 ||
          write_parts_parse(&flags.write, flags.form, &parts, &flags.error) == STATUS_OK);
-    if (!parts.hint) parts.hint = flags.hint;
-    write_parts_say_hint(&parts, asker->name);
     if (!sound) {
         common_complain(asker->name, &flags.error);
     } else if (!parts.input || kv_read_value(asker->session, "-", &input)) {
@@ -185,7 +172,7 @@ static int send_parts(struct lease_asker *asker, struct lease_question question,
     buf_done(&flags.error);
     arena_done(&flags.arena);
     if (exit_code != CMD_OK) return exit_code;
-    if (question.op == LEASE_HOLD_RESERVE && has_lost_hold(asker->answer))
+    if (question.op == LEASE_HOLD_RESERVE && kv_hold_is_lost(asker->answer->state))
         return refuse_lost_hold(asker);
     if (question.op == LEASE_HOLD_RESERVE && !options->kv.json) tell_of_first_run(asker);
     return lease_print_write(asker, question.id == 0);

@@ -288,8 +288,8 @@ static int archive_journals(struct kv_session *kv, const struct archive_options 
     struct slice ledger;
     int exit_code = CMD_USAGE;
     if (is_key ? !kv_bytes(kv, "--key", options->key, &keys)
-               : !key_form_read_prefix(kv_key_form(kv_session_options(kv)), COMMAND, "--prefix",
-                                       options->prefix, &keys))
+               : !key_form_read(kv_key_form(kv_session_options(kv)), COMMAND, "--prefix",
+                                options->prefix, &keys))
         goto out;
     if (ledger_of_key(slice_from_buf(&keys), &ledger)) {
         common_complain_text(

@@ -40,7 +40,8 @@ static const struct config_option go_back_options[] = {
            "do not book the later transfer with this id again; an account's key leaves out the "
            "later changes of its terms"),
     OPTION("accept-damage", CONFIG_BOOL, accept_damage, "false", "", 0, 0,
-           "go on although the books would be unsound, or later transfers would be lost"),
+           "go on although the books would be unsound, or later transfers would be lost",
+           .flag_only = true),
     LEDGER_OPTIONS(struct go_back_options),
 };
 

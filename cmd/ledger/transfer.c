@@ -218,7 +218,6 @@ static int make_transfer(struct ledger_session *session, void *target) {
     const bool sound =
         options->parts.count == 0 ||
         write_parts_parse(&options->parts, kv_key_form(&options->kv), &parts, &error) == STATUS_OK;
-    write_parts_say_hint(&parts, session->command);
     if (!sound) {
         common_complain(session->command, &error);
     } else if (!parts.input || kv_read_value(session->kv, "-", &input)) {

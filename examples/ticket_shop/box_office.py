@@ -58,18 +58,20 @@ class BoxOffice:
                 if_absent(key),  # for a repeat so late that the idempotency key is forgotten
                 add(FREE, -seats, minimum=0),
                 on_confirm=[insert(f"shop/ticket/{order_id}", "paid")], ttl=self.hold_s,
-                idempotency_key=key, fingerprint=json.dumps(details))
+                idempotency_key=key, fingerprint=json.dumps(details)).name
         except flotilla.Refused as refusal:
             if refusal.reason == "bound":
                 raise SoldOut from refusal
             if refusal.reason == "mismatch":
                 raise OtherOrder from refusal
-            if refusal.reason != "guard":
+            if refusal.reason == "guard":
+                return
+            if refusal.hold is None:
                 raise
-        else:
-            # A repeat gets the first call's hold. So it writes the same row, also after a crash
-            # between these two calls.
-            self.db.put(key, json.dumps({**details, "hold": hold.name}))
+            hold = f"{refusal.hold % 2**64:016x}"  # it has ended, as the order's page will say
+        # A repeat gets the first call's hold. So it writes the same row, also after a crash between
+        # these two calls.
+        self.db.put(key, json.dumps({**details, "hold": hold}))
 
     def find(self, order_id: str) -> Order | None:
         row = self.db.get(f"shop/order/{order_id}")

@@ -39,6 +39,15 @@ const char *kv_hold_absence(enum lease_hold_state state) {
     return "has ended, or never existed";
 }
 
+bool kv_hold_is_lost(enum lease_hold_state state) {
+    return state != LEASE_HOLD_UNTOLD && state != LEASE_HOLD_OPEN && state != LEASE_HOLD_CONFIRMED;
+}
+
+const char *kv_hold_loss(enum lease_hold_state state) {
+    return state == LEASE_HOLD_UNKNOWN ? "has ended, perhaps by its confirmation"
+                                       : kv_hold_absence(state);
+}
+
 /* ---- requests ---- */
 
 static Flotilla__V1__Amount **write_amounts(struct arena *arena, struct lease_amounts amounts) {

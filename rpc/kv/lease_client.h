@@ -51,5 +51,9 @@ const struct kv_lease_answer *kv_lease_from_proto(struct arena *arena,
 const char *kv_hold_state_name(enum lease_hold_state state);
 /* Why a call has found no open hold, as the end of a sentence about it. Static. */
 const char *kv_hold_absence(enum lease_hold_state state);
+/* A repeated reservation is answered as done, whatever has become of its hold since. In these
+ * states, its caller must not count on the amounts. */
+bool kv_hold_is_lost(enum lease_hold_state state);
+const char *kv_hold_loss(enum lease_hold_state state); /* as kv_hold_absence, of such a hold */
 
 #endif

@@ -38,7 +38,7 @@ static const struct config_option option_table[] = {
     OPTION_OF(struct options, "copy", CONFIG_TEXT, name, NULL, "", 0, 0,
               "a name for the copy: the same for all its directories, and new for each copy"),
     OPTION_OF(struct options, "yes", CONFIG_BOOL, yes, "false", "", 0, 0,
-              "do not ask for confirmation"),
+              "do not ask for confirmation", .flag_only = true),
 };
 
 static const struct config_table table = {

@@ -132,7 +132,7 @@ Test(key_form, nothing_is_guessed) {
 
 static bool takes_prefix(struct key_form form, const char *text) {
     struct buf prefix = {0}, error = {0};
-    const bool is_taken = key_form_take_prefix(form, "--prefix", text, &prefix, &error);
+    const bool is_taken = key_form_take(form, "--prefix", text, &prefix, &error);
     cr_expect(is_taken || strstr(buf_text(&error), "--escaped"), "%s", buf_text(&error));
     buf_done(&prefix);
     buf_done(&error);

@@ -30,7 +30,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         check_read_back(forms[i], input);
         const size_t word_len = key_form_word_len(forms[i], input);
         ASSERT_CMP(word_len, <=, size);
-        (void)key_form_hint((struct key_form){0}, input, word_len); /* any answer is right */
+        (void)key_form_doubt((struct key_form){0}, input, word_len); /* any answer is right */
         buf_assign(&key, input);
         key_form_show_tuples(forms[i], &key);
         buf_done(&key);
@@ -38,7 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     }
     struct buf text = buf_from_slice(input), prefix = {0}, error = {0};
     const bool is_prefix =
-        key_form_take_prefix((struct key_form){0}, "--prefix", buf_text(&text), &prefix, &error);
+        key_form_take((struct key_form){0}, "--prefix", buf_text(&text), &prefix, &error);
     ASSERT(is_prefix == (error.len == 0));
     buf_done(&text);
     buf_done(&prefix);

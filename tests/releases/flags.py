@@ -30,7 +30,9 @@ PLAIN_SWITCHES = re.compile(
     # They choose a mode, and lift no protection.
     r"|ledger post --keep-open|standby promote --drill|placement --(bootstrap|safeguards)")
 # Consents that a release took from the environment too, where they would hold for every command.
-NOW_ONLY_FLAGS = {"delete-span --to-last-key"}
+NOW_ONLY_FLAGS = re.compile(
+    rf".* --(?!replace-after)({CONSENTS.pattern})|delete-span --to-last-key|ledger import --seal"
+    r"|feed drop --forget|feed run --new-sink")
 # New options that must heed a shared configuration.
 SHARED = re.compile(
     # Without the cluster, a backup that lacks its newest files would pass for intact.
@@ -156,4 +158,10 @@ def lost_keys(old, new):
     """The options that `old` has taken from the environment or a file, and `new` does not."""
     return [f"{key} has become flag_only" for key, facts in old.items()
             if "only" not in facts and new.get(key, {}).get("only") == "as a flag"
-            and key not in NOW_ONLY_FLAGS]
+            and not NOW_ONLY_FLAGS.fullmatch(key)]
+
+
+def standing_consents(new):
+    """Those that the environment or a file can give."""
+    return [f"{key} must be flag_only, since it consents" for key, facts in new.items()
+            if NOW_ONLY_FLAGS.fullmatch(key) and "only" not in facts]

@@ -72,7 +72,7 @@ EXCUSES: list[Excuse] = [
            ("test_its_tests_and_examples_pass_without_a_race", "TestOutcomesAreKept"), BARE_ANCHOR),
     Excuse("tests/cluster/commands/manual_test.py", ("test_pages_in_python",), BARE_ANCHOR),
     Excuse("tests/cluster/clients/agreement_test.py", ("test_guards_operations_and_bulk_work",),
-           "it deletes up to the last key without consent"),
+           "it deletes up to the last key without consent, and guards one key with an empty end"),
     Excuse("tests/cluster/commands/import_tables_test.py",
            ("test_a_key_is_found_behind_deleted_ones",
             "test_a_prefix_is_a_tuple_or_escaped_by_a_flag",
@@ -111,6 +111,19 @@ EXCUSES: list[Excuse] = [
     Excuse("tests/cluster/commands/tuple_keys_test.py",
            ("test_a_prefix_ends_where_its_tuples_do",), BARE_EXPORT),
     Excuse("tests/cluster/commands/shell_test.py", ("test_scan",), START_ALONE),
+    Excuse("tests/cluster/commands/tuple_keys_test.py",
+           ("test_without_a_flag_a_key_is_as_typed_and_gets_a_hint",),
+           "it expects a key that lacks its flag to be taken as text"),
+    Excuse("tests/cluster/clients/paying_test.py",
+           ("test_python", "test_every_call_tells_what_became_of_a_hold", "test_node",
+            "every call tells what became of a hold"),
+           "it expects a repeated reservation to succeed after its hold has lapsed"),
+    Excuse("tests/cluster/clients/paying_test.py",
+           ("test_a_part_is_confirmed_once", "a part is confirmed once",
+            "test_a_handler_with_a_new_journal_key_pays_once",
+            "a handler pays once, whatever it sends", "test_a_refusal_is_final",
+            "a refusal is final"),
+           "it repeats a request with other operations, and without a fingerprint"),
 ]
 
 

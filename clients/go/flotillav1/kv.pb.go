@@ -6213,7 +6213,8 @@ type KeyValueClient interface {
 	// the key. Before cluster version 6 it fails with UNIMPLEMENTED.
 	Lock(ctx context.Context, in *LockRequest, opts ...grpc.CallOption) (*LeaseResponse, error)
 	// Applies `write`. Its adds are undone after `ttl_ms`, unless the hold is confirmed first.
-	// The confirmation also does the operations `on_confirm`.
+	// The confirmation also does the operations `on_confirm`. A repeat is DONE even if the hold has ended
+	// since, so a plain stub must check `state`.
 	ReserveHold(ctx context.Context, in *LeaseRequest, opts ...grpc.CallOption) (*LeaseResponse, error)
 	// Keeps the amounts of the hold `id`, atomically with `write`, which may be just a request id.
 	// With `keep` it keeps a part, and gives back the rest.
@@ -6682,7 +6683,8 @@ type KeyValueServer interface {
 	// the key. Before cluster version 6 it fails with UNIMPLEMENTED.
 	Lock(context.Context, *LockRequest) (*LeaseResponse, error)
 	// Applies `write`. Its adds are undone after `ttl_ms`, unless the hold is confirmed first.
-	// The confirmation also does the operations `on_confirm`.
+	// The confirmation also does the operations `on_confirm`. A repeat is DONE even if the hold has ended
+	// since, so a plain stub must check `state`.
 	ReserveHold(context.Context, *LeaseRequest) (*LeaseResponse, error)
 	// Keeps the amounts of the hold `id`, atomically with `write`, which may be just a request id.
 	// With `keep` it keeps a part, and gives back the rest.

@@ -25,7 +25,10 @@ export type HoldState =
 export class Refused extends FlotillaError {
   /** After a call on a hold: what became of it, if that is known. */
   state?: HoldState;
-  /** After "hold_ended" of a write: the id of that hold. */
+  /**
+   * After "hold_ended" of a write, or "ended" of a repeated reservation: the id of that hold. The
+   * operations of that reservation's first attempt stay, except for its adds.
+   */
   declare hold?: bigint;
   /** These two are as in Written. If the steps differed, there is no `key`. */
   replayed = false;

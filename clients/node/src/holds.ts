@@ -161,7 +161,15 @@ export async function reserve(
   const answer = await call(session, "ReserveHold", request, attempts);
   const done = settled(write, answer);
   const id = BigInt(promised(answer.lease).id);
-  return withJson({ ...done, id, name: nameOf(id), state: stateOf(answer) });
+  const state = stateOf(answer);
+  if (state !== undefined && state !== "open" && state !== "confirmed") {
+    const end = ENDS[state] ?? "has ended, perhaps by its confirmation";
+    const text = `nothing is reserved: an earlier attempt has made this hold, which ${end}`;
+    throw Object.assign(new Refused(text, "ended"), {
+      hold: id, state, replayed: done.replayed, stepsDiffered: Boolean(done.stepsDiffered),
+    });
+  }
+  return withJson({ ...done, id, name: nameOf(id), state });
 }
 
 export async function confirm(

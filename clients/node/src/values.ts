@@ -88,7 +88,7 @@ export interface Hold extends Written {
   id: bigint;
   /** The id as text, which all clients and the command line take. */
   name: string;
-  /** A repeated call may find that the hold has ended. Undefined: the server does not say. */
+  /** "open", or after a repeat also "confirmed". Undefined: the server does not say. */
   state?: HoldState;
 }
 

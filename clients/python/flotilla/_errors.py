@@ -23,7 +23,12 @@ class Refused(Error):
     a write or a transaction was to end, or "ended" for a lease or a call on a hold. After "bound",
     `number` is what the key of a write holds. A call on a hold tells its `state`, if that is known,
     and `steps_skipped` as in HoldStatus. `replayed` and `steps_differed` are as in Written; if the
-    steps differed, there is no `key`."""
+    steps differed, there is no `key`.
+
+    A repeated reservation is refused as "ended" if its hold is neither open nor confirmed. Then
+    `hold` is that hold's id, and the first attempt's operations stay, except for its adds."""
+
+    hold: int | None = None
 
     def __init__(self, text: str, reason: str = "", key: bytes | None = None,
                  number: int | None = None) -> None:

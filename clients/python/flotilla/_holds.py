@@ -77,7 +77,15 @@ async def reserve(session: Session, write: kv.WriteRequest, ttl: float, on_confi
                               give_back_ignores_bounds=to_flag(give_back_ignores_bounds))
     answer = await call(session, "ReserveHold", request, session.writing(timeout, write))
     done = settled(request, answer)
-    return Hold(**dataclasses.asdict(done), id=answer.lease.id, state=state_of(answer))
+    state = state_of(answer)
+    if state not in (None, "open", "confirmed"):
+        end = ENDS.get(state, "has ended, perhaps by its confirmation")
+        error = Refused(f"nothing is reserved: an earlier attempt has made this hold, which {end}",
+                        "ended")
+        error.hold, error.state, error.replayed = answer.lease.id, state, done.replayed
+        error.steps_differed, error.steps_skipped = done.steps_differed, answer.steps_skipped
+        raise error
+    return Hold(**dataclasses.asdict(done), id=answer.lease.id, state=state)
 
 
 async def confirm(session: Session, hold: int | str, write: kv.WriteRequest, keep: Amounts | None,

@@ -74,8 +74,8 @@ class Written(Result):
 @dataclasses.dataclass(frozen=True, eq=False)
 @plain
 class Hold(Written):
-    """A write whose adds are undone unless `id` is confirmed in time. A repeated call may find
-    that the hold has ended, so look at `state`. None: the server does not say."""
+    """A write whose adds are undone unless `id` is confirmed in time. Its `state` is "open", or
+    after a repeat also "confirmed". None: the server does not say."""
 
     __slots__ = ("id",)
     id: int

@@ -44,8 +44,7 @@ static const struct config_table erase_table = {
 };
 
 static bool parse_prefix(const struct erase_options *options, struct buf *ret_prefix) {
-    if (!key_form_read_prefix(options->form, ERASE_COMMAND, "--prefix", options->prefix,
-                              ret_prefix))
+    if (!key_form_read(options->form, ERASE_COMMAND, "--prefix", options->prefix, ret_prefix))
         return false;
     if (ret_prefix->len > 0 && ret_prefix->len <= TXN_KEY_BYTES_MAX) return true;
     common_complain_text(ERASE_COMMAND, "--prefix must have 1 to %u bytes", TXN_KEY_BYTES_MAX);

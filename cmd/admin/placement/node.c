@@ -17,8 +17,9 @@ struct node_options {
     bool yes, force;
 };
 
-#define FORCE(help) \
-    OPTION_OF(struct node_options, "force", CONFIG_BOOL, force, "false", "", 0, 0, help)
+#define FORCE(help)                                                                      \
+    OPTION_OF(struct node_options, "force", CONFIG_BOOL, force, "false", "", 0, 0, help, \
+              .flag_only = true)
 #define FORCE_CROWDING                                                                           \
     FORCE("proceed even if replicas then share a failure domain, as when this is the last node " \
           "of its zone, or if they must wait for nodes to be started or added")

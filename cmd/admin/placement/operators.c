@@ -28,7 +28,8 @@ static const struct config_option add_options[] = {
            "also chooses the range that has this key"),
     KEY_FORM_OPTIONS_WITH_HEX(struct operator_options, range.form),
     OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
-           "proceed even if one more node failure would then make a range unavailable"),
+           "proceed even if one more node failure would then make a range unavailable",
+           .flag_only = true),
     SESSION_WAIT,
     SESSION_OPTIONS,
 };

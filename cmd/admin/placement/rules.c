@@ -52,7 +52,8 @@ static const struct config_option set_options[] = {
                                     "the rule; an empty value removes a part"),
     ADMIN_YES(struct rule_options),
     OPTION("force", CONFIG_BOOL, force, "false",
-           "proceed even if one more node failure would then make a range unavailable"),
+           "proceed even if one more node failure would then make a range unavailable",
+           .flag_only = true),
     SESSION_OPTIONS,
 };
 
@@ -98,10 +99,9 @@ static const char *find_usage_error(const struct admin_session *session) {
 static bool read_bounds(struct rule_options *options, const char *command) {
     const struct key_form form = options->form;
     if (!options->prefix[0])
-        return key_form_read_prefix(form, command, "--start", options->start,
-                                    &options->start_key) &&
-               key_form_read_prefix(form, command, "--end", options->end, &options->end_key);
-    if (!key_form_read_prefix(form, command, "--prefix", options->prefix, &options->start_key))
+        return key_form_read(form, command, "--start", options->start, &options->start_key) &&
+               key_form_read(form, command, "--end", options->end, &options->end_key);
+    if (!key_form_read(form, command, "--prefix", options->prefix, &options->start_key))
         return false;
     key_form_prefix_end(form, slice_from_buf(&options->start_key), &options->end_key);
     return true;

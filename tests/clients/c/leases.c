@@ -111,6 +111,20 @@ Test(leases, a_pending_transfer_is_confirmed_in_part_and_tells_so) {
     cr_assert_eq(info.state, FLOTILLA_HOLD_UNKNOWN);
 }
 
+Test(leases, a_repeated_reservation_is_refused_once_its_hold_is_released) {
+    const struct flotilla_write_options once = {.size = sizeof(once), .request_id = T("basket")};
+    int64_t hold = 0;
+    int64_t again = 0;
+    flotilla_command_add(command, T("baskets"), 1, NULL);
+    OK(flotilla_hold_reserve(db, LONG_MS, command, &once, &hold));
+    OK(flotilla_hold_reserve(db, LONG_MS, command, &once, &hold));
+    OK(flotilla_hold_release(db, hold, 0));
+    expect_refusal(flotilla_hold_reserve(db, LONG_MS, command, &once, &again),
+                   FLOTILLA_REFUSAL_ENDED);
+    cr_assert(again == hold && flotilla_last(db)->replayed);
+    cr_assert_eq(flotilla_last(db)->hold_state, FLOTILLA_HOLD_RELEASED);
+}
+
 Test(leases, a_lock_passes_on_when_its_lease_ends_and_fences_its_old_holder) {
     int64_t first = grant(LONG_MS);
     int64_t second = grant(LONG_MS);

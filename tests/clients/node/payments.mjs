@@ -56,9 +56,14 @@ withAccounts("every call tells what became of a hold", async ({ db, key, balance
     if (event.text === "70") break;
   }
   for (const [state, hold] of Object.entries(holds)) {
-    const again = await holdTo(state);
-    assert.deepEqual([hold.state, again.id, again.state, again.replayed, String(again.result)],
-      ["open", hold.id, state, true, state]);
+    if (state === "confirmed") {
+      const again = await holdTo(state);
+      assert.deepEqual([hold.state, again.id, again.state, again.replayed, String(again.result)],
+        ["open", hold.id, state, true, state]);
+    } else {
+      await assert.rejects(
+        holdTo(state), { reason: "ended", hold: hold.id, state, replayed: true });
+    }
     assert.deepEqual(await db.holdStatus(hold.id), { state, leftMs: 0, giveBack: [] });
     await assert.rejects(db.release(hold.name), { reason: "ended", state });
     await assert.rejects(db.confirm(hold.name), { reason: "ended", state });
@@ -94,6 +99,7 @@ withAccounts("a part is confirmed once", async ({ db, key, payee, balances, rese
   for (const replayed of [false, true]) {
     const done = await db.confirm(id, [insert(`journal/${randomUUID()}`, "")], {
       keep: { [key]: -20 }, stepAmounts: new Map([[payee, 20n]]), idempotencyKey: `${key}/paid`,
+      fingerprint: "20",
     });
     assert.deepEqual([done.replayed, await balances()], [replayed, [80, 20]]);
   }

@@ -42,9 +42,13 @@ class Holds(Case):
         with self.db.watch(self.key, after=holds["lapsed"].version) as events:
             next(event for event in events if event.text == "70")
         for state, hold in holds.items():
-            again = self.reserve(state, 1 if state == "lapsed" else 600)
-            self.assertEqual((hold.state, again.id, again.state, again.replayed, again.result),
-                             ("open", hold.id, state, True, state.encode()))
+            if state == "confirmed":
+                again = self.reserve(state)
+                self.assertEqual((again.id, again.result), (hold.id, state.encode()))
+            else:
+                again = self.refusal(self.reserve, state, 1 if state == "lapsed" else 600)
+                self.assertEqual((again.reason, again.hold), ("ended", hold.id))
+            self.assertEqual((hold.state, again.state, again.replayed), ("open", state, True))
             self.assertEqual(self.db.hold_status(hold.id), flotilla.HoldStatus(state, 0, ()))
             for call in self.db.release, self.db.confirm, lambda name: self.db.extend(name, 5):
                 error = self.refusal(call, hold.name)
@@ -80,7 +84,7 @@ class Holds(Case):
         for replayed in False, True:
             done = self.db.confirm(hold.id, insert(f"journal/{uuid.uuid4()}", ""),
                                    keep={self.key: -20}, step_amounts=[(self.payee, 20)],
-                                   idempotency_key=self.key + "/paid")
+                                   idempotency_key=self.key + "/paid", fingerprint="20")
             self.assertEqual((done.replayed, self.balances()), (replayed, [80, 20]))
 
     def test_the_shell_and_the_client_take_one_name(self):

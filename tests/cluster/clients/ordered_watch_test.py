@@ -82,6 +82,14 @@ class OrderedWatch(unittest.TestCase):
         self.assertEqual(code, 0, error)
         told = [json.loads(line) for line in out.splitlines()]
         self.assertEqual([(int(event["version"]), event["key"].encode()) for event in told], small)
+        self.assertTrue(error.endswith(f"--after {small[-1][0]}\n"), error)
+
+        # Without an order, the place to go on lies before every event that was not printed.
+        _, out, error = run(["watch", "--prefix", "k", "--after", start, "--json", "--limit", 20,
+                             "--router", self.cluster.router_address])
+        told = [json.loads(line) for line in out.splitlines()]
+        missing = set(small) - {(int(event["version"]), event["key"].encode()) for event in told}
+        self.assertIn(int(error.split()[-1]), range(start, min(missing)[0]))
 
     def test_progress_passes_quiet_ranges_without_a_message_of_theirs(self):
         responses, _ = self.watch()

@@ -92,13 +92,18 @@ class TupleKeys(unittest.TestCase):
         self.assertRegex(self.out("admin", "ranges", "--tuple", "--key", '("z", "b")'),
                          r'\("z", "a,b"\) +\("z", 1\)')
 
-    def test_without_a_flag_a_key_is_as_typed_and_gets_a_hint(self) -> None:
-        for key, flag in (r"h\x00", "--escaped"), ('("h",1)', "--tuple"):
-            self.assertIn(flag, self.call("put", key, "1")[1])
-            self.assertIn(flag, self.call("write", "--add", f"{key} 1")[1])
-            self.assertEqual(self.call("txn", stdin=f"get {key}\nget {key}\nrollback\n")[1]
-                             .count(flag), 1)
+    def test_without_a_flag_a_doubtful_key_is_refused(self) -> None:
+        for key, flag in ((r"h\x00", "--escaped"), ('("h",1)', "--tuple"), ("('h', 1)", "--tuple"),
+                          ('["h", 1]', "--tuple")):
+            for words in (("put", key, "1"), ("delete", key), ("get", key),
+                          ("write", "--put", f"{key} 1"),
+                          ("hold", "reserve", "1m", "--add", f"{key} 1")):
+                self.assertIn(f"give {flag}", self.call(*words, code=2)[1])
+            self.assertIn(flag, self.call("txn", stdin=f"put {key} 1\ncommit\n", code=2)[1])
+            self.call("get", "--hex", key.encode().hex(), code=1)
+            self.call("put", "--escaped", key.replace("\\", "\\\\"), "2")
             self.assertEqual(self.call("get", "--hex", key.encode().hex()), ("32\n", ""))
+        self.assertEqual(self.call("write", "--put", "f(1) (2)", "--put", '"(1)" 2')[1], "")
         self.assertEqual(self.call("put", "plain", r"\x00")[1], "")
 
     def test_without_a_flag_a_tuple_is_no_prefix(self) -> None:

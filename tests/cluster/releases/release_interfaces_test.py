@@ -49,7 +49,7 @@ class Interfaces(unittest.TestCase):
         first = catalog.load(flags.FIRST_WITH_SHARED_KEYS, "flags")
         since = [catalog.load(release, "flags")
                  for release in catalog.since(flags.FIRST_WITH_SHARED_KEYS)]
-        self.expect_none([*flags.lost_keys(first, new), *(
+        self.expect_none([*flags.lost_keys(first, new), *flags.standing_consents(new), *(
             text for old in since for text in flags.taken_keys(old, new, old is since[-1]))])
 
     def test_protos(self):
