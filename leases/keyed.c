@@ -108,6 +108,8 @@ const struct router_reply *lease_hold_follow_key(struct lease_call *call,
     first->op_count = decode_u32(&label);
     if (!decoder_finished(&label)) return NULL;
     if (call->request.op != LEASE_HOLD_RESERVE && id != call->name.id) return &of_other_hold;
+    if (reply->outcome->result == TXN_REFUSED_MISMATCH) /* it says whether the first is done */
+        call->reply.text = arena_copy(&call->arena, reply->text);
     call->request.command = first;
     if (reply->once->steps_differed) call->sent = (struct txn_command){0};
     call->name.id = call->reply.lease.id = id;

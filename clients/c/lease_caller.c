@@ -147,6 +147,8 @@ static void on_reply(void *ctx, const struct lease_reply *reply) {
         .steps_skipped = reply->steps_skipped,
         .refused_key = arena_copy(&caller->arena, reply->refused_key)};
     if (reply->outcome) keep_outcome(answer, reply->outcome, &caller->arena);
+    if (reply->outcome && reply->outcome->result == TXN_REFUSED_MISMATCH)
+        answer->refusal = arena_copy_text(&caller->arena, reply->text);
     answer->once =
         (struct router_once_reply){.result = arena_copy(&caller->arena, reply->once.result),
                                    .steps_differed = reply->once.steps_differed};

@@ -106,7 +106,7 @@ class Commands(unittest.TestCase):
                                  f"another request, which was {first};.*\n.*in their order")
         reserve = ("hold", "reserve", "1h", "--add", "stock -1", "--idempotency-key", "hold")
         self.flotilla(*reserve, "--fingerprint", "a")
-        self.assertIn("which may be done", self.flotilla(*reserve, "--fingerprint", "b", code=1)[1])
+        self.assertIn("which was done", self.flotilla(*reserve, "--fingerprint", "b", code=1)[1])
 
     def test_only_a_name_that_was_never_used_calls_a_transfer_undone(self) -> None:
         transfer = ("ledger", "transfer", "emptied", "fund", "bank=-50.00", "ada=50.00")
