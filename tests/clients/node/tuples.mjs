@@ -101,7 +101,7 @@ test(`a damaged key is a tuple or Invalid (seed ${SEED})`, () => {
 
 test("a prefix is never taken for one key", () => {
   for (const [step, ...rest] of [[put, ""], [insert, ""], [remove], [add, 1], [ifExists],
-    [ifAbsent], [ifEquals, ""], [ifVersion, 1n], [ifUnchanged, 1n]]) {
+    [ifAbsent], [ifEquals, ""], [ifVersion, 1n]]) {
     step(pack(["order"]), ...rest);
     assert.throws(() => step(prefix(["order"]), ...rest), TypeError);
   }

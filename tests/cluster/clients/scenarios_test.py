@@ -153,6 +153,8 @@ class Plain(Scenarios):
             for way, note in zip(("pay", "pay_in_txn", "pay"), notes):
                 writer.expect(f"{way} {payer} {payee} {wide} {note}")
             version = writer.expect(f"get {payee}", f"ok {3 * wide}")
+            for reader in drivers:
+                reader.expect(f"balance {payee} {version}", f"ok {3 * wide}")
             writer.expect(f"put {payee} 7")
             writer.expect(f"pay {payer} {payee} 1 {notes[3]}")
             due = [*(f"{wide} {(i + 1) * wide} {notes[i]}" for i in range(3)),
@@ -160,7 +162,7 @@ class Plain(Scenarios):
             for reader in drivers:
                 reader.send(f"statement {payee}")
                 self.assertEqual([reader.read() for _ in due], due, reader.language)
-                reader.expect(f"balance {payee} {version}", f"ok {3 * wide}")
+                reader.expect(f"balance {payee} {version}", "not-done")  # it lies in the gap
                 reader.expect(f"balance {payer} 0", f"ok {6 * wide - 1}")
 
     def test_a_payment_whose_answer_is_lost_is_made_once(self):
