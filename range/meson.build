@@ -135,6 +135,7 @@ range_sources = files(
   'replica/work.c',
   'requests/admin.c',
   'requests/authorize.c',
+  'requests/bounds.c',
   'requests/journal_check.c',
   'requests/client.c',
   'requests/congestion.c',

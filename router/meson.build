@@ -58,6 +58,7 @@ router_sources = files(
   'core/calls.c',
   'core/close.c',
   'core/core.c',
+  'core/denied_key.c',
   'core/dispatch.c',
   'core/export_import.c',
   'core/get.c',

@@ -11,7 +11,6 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#include "base/access/access_bounds.h"
 #include "base/assert.h"
 #include "base/mutex.h"
 #include "range/audit_rules.h"
@@ -38,13 +37,6 @@ void range_store_set_policy(struct range_store *store, struct access_policy *pol
     authorizer->policy = access_policy_ref(policy);
     mutex_unlock(&authorizer->lock);
     access_policy_unref(before);
-}
-
-static struct access_policy *ref_policy(struct range_authorizer *authorizer) {
-    mutex_lock(&authorizer->lock);
-    struct access_policy *policy = access_policy_ref(authorizer->policy);
-    mutex_unlock(&authorizer->lock);
-    return policy;
 }
 
 static bool permits_everywhere(struct range_permission_check *check,
@@ -324,43 +316,11 @@ static void deny_server(struct range_worker *worker, struct range_client *client
 
 bool range_may_see_locks(struct range_worker *worker, const struct range_client *client) {
     if (client->session->user.len == 0) return true;
-    struct access_policy *policy = ref_policy(worker->store->authorizer);
+    struct access_policy *policy = range_authorizer_policy(worker->store->authorizer);
     struct range_permission_check check = {.policy = policy, .user = client->session->user};
     bool may = permits_everywhere(&check, ACCESS_ADMIN);
     access_policy_unref(policy);
     return may;
-}
-
-static const struct range_descriptor *show_descriptor(const struct access_lister *lister,
-                                                      const struct range_descriptor *descriptor,
-                                                      struct arena *arena) {
-    struct access_bounds bounds = {slice_from_buf(&descriptor->start),
-                                   slice_from_buf(&descriptor->end)};
-    bounds = access_bounds_show(lister, descriptor->range_id, bounds, arena);
-    const struct slice start = arena_copy(arena, bounds.start);
-    const struct slice end = arena_copy(arena, bounds.end);
-    struct range_descriptor *shown = arena_alloc(arena, sizeof(*shown));
-    *shown = *descriptor;
-    shown->start = (struct buf){.data = (uint8_t *)start.data, .len = start.len};
-    shown->end = (struct buf){.data = (uint8_t *)end.data, .len = end.len};
-    return shown;
-}
-
-const struct range_reply *range_hide_bounds(struct range_worker *worker,
-                                            const struct range_client *client,
-                                            const struct range_reply *reply, struct arena *arena) {
-    if (!reply->descriptor || client->session->user.len == 0) return reply;
-    struct access_policy *policy = ref_policy(worker->store->authorizer);
-    const struct access_lister lister = {policy, client->session->user};
-    const bool has_sibling = reply->code == RANGE_REPLY_OK ? reply->kind == RANGE_SPLIT
-                                                           : reply->code == RANGE_REPLY_STALE_EPOCH;
-    struct range_reply *shown = arena_alloc(arena, sizeof(*shown));
-    *shown = *reply;
-    shown->descriptor = show_descriptor(&lister, reply->descriptor, arena);
-    if (has_sibling && reply->sibling)
-        shown->sibling = show_descriptor(&lister, reply->sibling, arena);
-    access_policy_unref(policy);
-    return shown;
 }
 
 bool range_authorize(struct range_worker *worker, struct range_client *client,
@@ -371,7 +331,7 @@ bool range_authorize(struct range_worker *worker, struct range_client *client,
     }
     bool direct = client->session->user.len > 0;
     if (!direct && request->user.len == 0) return true; /* a server's own */
-    struct access_policy *policy = ref_policy(worker->store->authorizer);
+    struct access_policy *policy = range_authorizer_policy(worker->store->authorizer);
     struct range_permission_check check = {.policy = policy,
                                            .user = direct ? client->session->user : request->user};
     bool permitted = permits(&check, worker, request, direct);

@@ -2,6 +2,8 @@
 #ifndef FLOTILLA_RANGE_REQUESTS_INTERNAL_H
 #define FLOTILLA_RANGE_REQUESTS_INTERNAL_H
 
+#include "base/access/access.h"
+#include "base/mutex.h"
 #include "base/pace.h"
 #include "base/telemetry/round_trip.h"
 #include "range/requests/requests.h"
@@ -49,6 +51,16 @@ struct range_authorizer {
     /* Hashes of what audit_span has recorded. One that is displaced is recorded again. */
     _Atomic uint64_t audited[RANGE_AUDITED_MAX];
 };
+
+/* The caller gets a reference. NULL: none is known yet. */
+static inline struct access_policy *range_authorizer_policy(struct range_authorizer *authorizer) {
+    mutex_lock(&authorizer->lock);
+    struct access_policy *policy = access_policy_ref(authorizer->policy);
+    mutex_unlock(&authorizer->lock);
+    return policy;
+}
+
+/* ---- bounds.c ---- */
 
 /* The reply with the bounds that the session's user may see: `reply` itself, or one in `arena`. */
 const struct range_reply *range_hide_bounds(struct range_worker *worker,

@@ -18,7 +18,7 @@ static struct router_lack next_suspect(struct router *router) {
     return (struct router_lack){.kind = ROUTER_LACKS_CHANGES};
 }
 
-static struct router_lack lack_of(const struct router_part *part) {
+struct router_lack router_part_lack(const struct router_part *part) {
     const struct router_call *call = part->call;
     if (router_call_by_range(call))
         return (struct router_lack){.kind = ROUTER_LACKS_RANGE, .range_id = call->range_id};
@@ -34,22 +34,7 @@ static struct router_lack next_lack(struct router *router) {
     struct list_node *first = list_pop_front(&router->unrouted);
     if (!first) return next_suspect(router);
     list_push_back(&router->unrouted, first);
-    return lack_of(CONTAINER_OF(first, const struct router_part, link));
-}
-
-/* A refusal frees all parts of its call, and others of them may wait here too. */
-void router_on_denied_key(struct router *router, struct slice key, struct slice text) {
-    struct list_node denied;
-    list_init(&denied);
-    LIST_FOR_EACH_SAFE (link, &router->unrouted) {
-        const struct router_lack lack = lack_of(CONTAINER_OF(link, struct router_part, link));
-        if (lack.kind == ROUTER_LACKS_RANGE || !slice_equal(lack.key, key)) continue;
-        list_remove(link);
-        list_push_back(&denied, link);
-    }
-    while (!list_empty(&denied))
-        router_part_refuse(CONTAINER_OF(denied.next, struct router_part, link), ROUTER_DENIED,
-                           text);
+    return router_part_lack(CONTAINER_OF(first, const struct router_part, link));
 }
 
 static void ask(struct router *router) {

@@ -28,6 +28,7 @@ void router_learn_halves(struct router *router, uint64_t node_id, const struct r
 void router_evict(struct router *router, struct route *route); /* its waiting parts become ready */
 
 /* ---- refresh.c ---- */
+struct router_lack router_part_lack(const struct router_part *part); /* of one that is unrouted */
 void router_want_refresh(struct router *router);
 void router_refresh_timer(struct router *router);
 
