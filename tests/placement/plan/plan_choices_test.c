@@ -92,11 +92,11 @@ Test(plan_choices, a_range_without_a_leader_gets_no_operator) {
 
 Test(plan_choices, drain_moves_leaders_first_and_says_what_stands_in_the_way) {
     static const struct choice choices[] = {
-        {"ddu", "123", "1:>3"},
+        {"ddu", "123", "1:>3", 2},
         {"dnu", "123 3 3 3 3 3 3 3 3", "1:>3"},
         {"dnu", "123", "1:>3"},
         {"dun", "123", "1:>2"},
-        {"dnd", "123", "1:>2"},
+        {"dnd", "123", "1:>2", 2},
         {"dun", "12'3", "1:>3"},
         {"duu", "123 213", "1:>3"},
         {"dan", "123", "1:>3", 1},
