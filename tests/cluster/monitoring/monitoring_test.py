@@ -277,16 +277,15 @@ class Incidents(unittest.TestCase):
             return sum(sample(node, "flotilla_ledgers_abandoned") for node in c.nodes)
 
         def write(*words):
-            code, _, error = run([*words, "--may-damage-ledgers", "--router", c.router_address,
-                                  "--timeout-ms", 30000])
+            code, _, error = run([*words, "--router", c.router_address, "--timeout-ms", 30000])
             assert code == 0, error
 
         def only_the_dead_one():
-            write("put", "@ledger:alive/", "preparing renewed")
+            write("put", "@ledger:alive/", "preparing renewed", "--may-damage-ledgers")
             return ledgers() == {"alive": False, "dead": True, "meant": False, "old": False} and counted() == 1
 
         for name, marker in ("meant", "paused"), ("old", "preparing"), ("dead", "preparing renewed"):
-            write("put", f"@ledger:{name}/", marker)
+            write("put", f"@ledger:{name}/", marker, "--may-damage-ledgers")
         wait_until("only the ledger without renewals is abandoned", only_the_dead_one, 180, 1)
         self.expect("LedgerAbandoned")
         code, out, _ = run(["admin", "status", "--check", "--json", "--placement", c.placement_address,
