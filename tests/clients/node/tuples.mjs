@@ -105,6 +105,7 @@ test("a prefix is never taken for one key", () => {
     step(pack(["order"]), ...rest);
     assert.throws(() => step(prefix(["order"]), ...rest), TypeError);
   }
+  assert.notDeepEqual(ifUnchanged(prefix(["order"]), 1n), ifUnchanged(pack(["order"]), 1n));
 });
 
 test("bad input is refused", () => {

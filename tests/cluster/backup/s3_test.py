@@ -39,6 +39,12 @@ class S3(unittest.TestCase):
             os.environ, clean, clear=True, HOME=str(self.home), AWS_ENDPOINT_URL=self.s3.endpoint,
             AWS_ENDPOINT_URL_STS=self.s3.endpoint))
 
+    def tearDown(self):
+        """Otherwise the cluster would refuse the next test's bucket as an emptied one."""
+        for hold in self.c.admin("holds", "list")["holds"]:
+            if hold["name"].startswith("backup/"):
+                self.c.admin("holds", "drop", hold["name"], "--yes")
+
     def write(self, name, text, mode=0o600):
         new = self.home / "new"
         new.write_text(text)

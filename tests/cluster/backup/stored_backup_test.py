@@ -61,8 +61,7 @@ def check(sample):
         client = stored.Client(servers)
         assert client.rows() == contents["rows"]
         assert stored.answers(servers, contents["requests"]) == contents["answers"]
-        for request_id in contents["transactions"]:
-            stored.run_transaction(servers, request_id)
+        stored.repeat_transactions(servers, contents)
         assert client.rows() == contents["rows"], "a repeated request has written"
 
 

@@ -220,7 +220,8 @@ export class Ledger {
       if (ids?.length === 0) return [[], ""]; // the server would list all
       const fields = { ...request, ...ids ? { ids } : wanted };
       const page = await this.call(LEDGER.ListAccounts, fields, this.session.reading(options));
-      return [page.accounts.map((each) => checked(accountWithBalancesOf(each), options)), page.cursor];
+      const accounts = page.accounts.map((each) => checked(accountWithBalancesOf(each), options));
+      return [accounts, page.cursor];
     }, options);
   }
 
@@ -229,7 +230,8 @@ export class Ledger {
    * the prefixes that its id has, or under "". `timeoutMs` applies to each page.
    */
   async trialBalance(
-    prefixes: readonly string[] = [], options: CallOptions & ExactnessOptions & { at?: Moment } = {},
+    prefixes: readonly string[] = [],
+    options: CallOptions & ExactnessOptions & { at?: Moment } = {},
   ): Promise<TrialBalance> {
     checkOptions(options, "at", "allowInexact", ...CALL_OPTIONS);
     const request = { prefixes: toTexts(prefixes, "a prefix"), ...toAt(options.at) };
