@@ -102,6 +102,13 @@ static void explain_giving_up(struct buf *out, struct slice ledger) {
                (int)ledger.len, (const char *)ledger.data);
 }
 
+static void explain_drop(struct buf *out, struct slice ledger) {
+    buf_printf(out,
+               "was dropped, and its name is closed so that no old id pays again; `flotilla "
+               "ledger resume %.*s` says how to undo the drop, or to use the name again",
+               (int)ledger.len, (const char *)ledger.data);
+}
+
 void ledger_marker_explain(struct buf *out, struct slice ledger,
                            const struct ledger_marker *marker) {
     const int len = (int)ledger.len;
@@ -113,10 +120,7 @@ void ledger_marker_explain(struct buf *out, struct slice ledger,
         return;
     }
     if (ledger_marker_is_dropped(marker)) {
-        buf_printf(out,
-                   "was dropped, and its name is closed so that no old id pays again; `flotilla "
-                   "ledger resume %.*s` says how to undo the drop, or to use the name again",
-                   len, name);
+        explain_drop(out, ledger);
         return;
     }
     switch (marker->kind) {
