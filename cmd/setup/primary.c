@@ -7,10 +7,6 @@
 
 #define KEY_FOLDER "key-file: /etc/flotilla/certs/backup-main/"
 
-const char *setup_standby_flag(const struct setup *setup) {
-    return setup->is_drill ? "--drill-of" : "--standby-of";
-}
-
 static void refuse(struct setup *setup, const char *sentence) {
     setup_fail(setup, STATUS_INVALID,
                setup_text(setup, "%s: %s", setup_standby_flag(setup), sentence));

@@ -63,8 +63,12 @@ const char *setup_quote(struct setup *setup, const char *word); /* for a shell *
 void setup_fail(struct setup *setup, enum status status, const char *sentence);
 /* The caller may change the text. It is empty after a failure. */
 char *setup_read_text(struct setup *setup, const char *folder, const char *name);
-const char *setup_standby_flag(const struct setup *setup); /* the one that was given */
-void setup_refuse_primary_hosts(struct setup *setup);      /* for a standby */
+/* The one that was given. */
+static inline const char *setup_standby_flag(const struct setup *setup) {
+    return setup->is_drill ? "--drill-of" : "--standby-of";
+}
+
+void setup_refuse_primary_hosts(struct setup *setup); /* for a standby */
 /* For a standby: finds the CA and the backup in the folder of its primary. */
 void setup_read_primary(struct setup *setup, const char *folder);
 const char *setup_host_folder(struct setup *setup, const struct setup_host *host);
