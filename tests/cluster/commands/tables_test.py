@@ -16,6 +16,10 @@ CUTS = sorted([b"a b", b'say "\\x41"', "münchen".encode(), ("東京" * 40).enco
                (LONG + "/1").encode(), (LONG + "/2").encode(), b"\x01\n\x1b[2J", b"\xff" * 50])
 
 
+def escaped(key):
+    return os.fsdecode(key.replace(b"\\", b"\\\\"))
+
+
 def width(line):
     return sum(2 if unicodedata.east_asian_width(one) == "W" else 1 for one in line)
 
@@ -54,7 +58,7 @@ class Tables(unittest.TestCase):
     def test_a_key_finds_its_range(self):
         ranges = [one["id"] for one in c.admin("ranges")["ranges"]]
         for key in (b"\x01", *CUTS, *(cut + b"!" for cut in CUTS), *(cut[:-1] for cut in CUTS)):
-            found = c.admin("ranges", "--key", os.fsdecode(key))["ranges"]
+            found = c.admin("ranges", "--escaped", "--key", escaped(key))["ranges"]
             wanted = ranges[sum(cut <= key for cut in CUTS)]
             self.assertEqual([one["id"] for one in found], [wanted], key)
         self.assertEqual(len(table(text("ranges", "--key", "b"))), 2)
@@ -79,8 +83,7 @@ if __name__ == "__main__":
     with Cluster(nodes=1, split_keys="") as c:
         c.admin("schedulers", "pause", "all")
         for cut in CUTS:
-            escaped = os.fsdecode(cut.replace(b"\\", b"\\\\"))
-            c.admin("split", "--escaped", "--key", escaped, "--timeout-s", 60)
+            c.admin("split", "--escaped", "--key", escaped(cut), "--timeout-s", 60)
         c.admin("node", "rename", 1, "n" * 60)
         c.admin("node", "label", 1, ",".join(f"{name}={name * 4}" for name in ("region", "zone")))
         wait_until("placement knows the ranges",
