@@ -50,10 +50,14 @@ static bool want_interval(const struct txn_wants *wants, const struct txn_guard 
     return slice_compare(wanted.key, wanted.end) >= 0 || wants->each(wants->ctx, &wanted);
 }
 
+/* A key that is known to be unchanged may be written before its command's turn. A lone command then
+ * leaves its guard to a walk. A group cannot, so it needs the row. */
 static bool want_guarded_key(const struct txn_wants *wants, const struct txn_guard *guard) {
-    const bool needs_no_row =
-        !wants->eval->span->charges_guards &&
-        (guard->kind == TXN_GUARD_ANCHOR || txn_is_known_unchanged(wants->eval, guard));
+    const struct txn_part *part = wants->eval->command->part;
+    const bool is_group = part && part->members > 0;
+    const bool needs_no_row = !wants->eval->span->charges_guards &&
+                              (guard->kind == TXN_GUARD_ANCHOR ||
+                               (!is_group && txn_is_known_unchanged(wants->eval, guard)));
     return needs_no_row || want(wants, TXN_WANT_NEWEST, guard->key);
 }
 
