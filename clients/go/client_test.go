@@ -271,6 +271,7 @@ func TestBadCallsChangeNothing(t *testing.T) {
 		errorOf(db.DeleteSpan(ctx, flotilla.Prefix(""))),
 		errorOf(db.DeleteSpanDamagingLedgers(ctx, flotilla.Span{Start: "\xfe"})),
 		errorOf(db.DeleteToLastKey(ctx, "")),
+		errorOf(db.DeleteToLastKeyDamagingLedgers(ctx, "")),
 		errorOf(db.Confirm(ctx, 1, flotilla.Confirmation{Keep: []flotilla.Amount{}})),
 		errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
 			txn.Write(flotilla.Put("bad", nil), flotilla.IfExists("bad"))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"example.org/flotilla"
+	"example.org/flotilla/flotillatest"
 	kv "example.org/flotilla/flotillav1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -261,6 +262,19 @@ func TestDamageIsFinal(t *testing.T) {
 	fails(t, must(l.Batch(ctx, batch))[0].Err, flotilla.ErrDamaged)
 	// After a lost answer, the client cannot know that the first attempt met the damage too.
 	fails(t, must(lossyLedger(t, func() {}).Batch(ctx, batch))[0].Err, flotilla.ErrUnknown)
+}
+
+// It has a cluster of its own, since it deletes the keys of every other test.
+func TestDeletingToTheLastKeyTakesALedgerOnlyWithConsent(t *testing.T) {
+	own := flotillatest.New(t)
+	must(own.Ledger("shop").Open(ctx, "ada", "EUR"))
+	rows := flotilla.Prefix("@ledger:shop/")
+	must(own.Put(ctx, "0", nil))
+	must(own.Put(ctx, "z", nil))
+	fails(t, errorOf(own.DeleteToLastKey(ctx, "1")), flotilla.ErrNotDone)
+	equal(t, must(own.Count(ctx, rows)) > 0, true)
+	must(own.DeleteToLastKeyDamagingLedgers(ctx, "1"))
+	equal(t, keysOf(own.Scan(ctx, flotilla.Everything(), nil)), "[0]")
 }
 
 // lossyLedger reaches the test's ledger through a relay that loses the answer to its first call.

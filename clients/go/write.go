@@ -78,7 +78,7 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, o ...Option)
 // lost. It is not atomic, and keeps keys that are written meanwhile. The span needs an End, unless
 // it is a Prefix or Everything.
 func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ error) {
-	if err := checkDoomed(span); err != nil {
+	if err := checkDoomed(span, "DeleteToLastKey"); err != nil {
 		return 0, err
 	}
 	return c.deleteSpan(ctx, span, false)
@@ -86,29 +86,40 @@ func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ e
 
 // DeleteToLastKey is a DeleteSpan of every key from start on, whatever its prefix.
 func (c *Client) DeleteToLastKey(ctx context.Context, start string) (uint64, error) {
-	if start == "" {
-		return 0, invalid("the start is empty; to delete all keys, give DeleteSpan Everything()")
-	}
-	return c.deleteSpan(ctx, Span{Start: start}, false)
+	return c.deleteToLastKey(ctx, start, false)
 }
 
 // DeleteSpanDamagingLedgers is a DeleteSpan that takes the rows of ledgers too, despite the
 // cluster's safeguards.
 func (c *Client) DeleteSpanDamagingLedgers(ctx context.Context, span Span) (uint64, error) {
-	if err := checkDoomed(span); err != nil {
+	if err := checkDoomed(span, "DeleteToLastKeyDamagingLedgers"); err != nil {
 		return 0, err
 	}
 	return c.deleteSpan(ctx, span, true)
 }
 
+// DeleteToLastKeyDamagingLedgers is a DeleteToLastKey that takes the rows of ledgers too, despite
+// the cluster's safeguards.
+func (c *Client) DeleteToLastKeyDamagingLedgers(ctx context.Context, start string) (uint64, error) {
+	return c.deleteToLastKey(ctx, start, true)
+}
+
+func (c *Client) deleteToLastKey(ctx context.Context,
+	start string, mayDamageLedgers bool) (uint64, error) {
+	if start == "" {
+		return 0, invalid("the start is empty; to delete all keys, delete the span Everything()")
+	}
+	return c.deleteSpan(ctx, Span{Start: start}, mayDamageLedgers)
+}
+
 // checkDoomed refuses a span whose End may have been forgotten.
-func checkDoomed(span Span) error {
+func checkDoomed(span Span, otherCall string) error {
 	if span == (Span{}) {
 		return invalid("the span to delete has no limits; to delete all keys, give Everything()")
 	}
 	if span.End == "" && span != Everything() && span != Prefix(span.Start) {
 		return invalid("the span has no end, so it has every key from %q on, whatever its prefix; "+
-			"give a Prefix or an End, or else call DeleteToLastKey", span.Start)
+			"give a Prefix or an End, or else call %s", span.Start, otherCall)
 	}
 	return nil
 }
