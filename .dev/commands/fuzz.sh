@@ -2,7 +2,23 @@
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 fuzz_targets() {
-    find tests/fuzz -maxdepth 2 -name 'fuzz_*.c' -printf '%f\n' | sed 's/^fuzz_//; s/\.c$//' | sort
+    find tests/fuzz -maxdepth 2 -name 'fuzz_*' -printf '%f\n' | sed 's/^fuzz_//; s/\..*//' | sort
+}
+
+# A target in Python takes libFuzzer's arguments too.
+fuzz_program() { # name
+    if [[ -f tests/fuzz/fuzz_$1.py ]]; then echo "tests/fuzz/fuzz_$1.py"; else echo "build/fuzz/tests/fuzz/fuzz_$1"; fi
+}
+
+build_fuzz_targets() { # names...
+    local name compiled=()
+    for name; do
+        if [[ -f tests/fuzz/fuzz_$name.py ]]; then build_node_client; else compiled+=("tests/fuzz/fuzz_$name"); fi
+    done
+    [[ ${#compiled[@]} -gt 0 ]] || return 0
+    configure fuzz clang -Dfuzz=true -Dtests=disabled -Djemalloc=false -Doptimization=2 \
+        -Db_sanitize=address,undefined -Db_lundef=false >&2 || die "configuring build/fuzz failed"
+    ninja -C build/fuzz "${compiled[@]}" >&2 || die "building the fuzzers failed"
 }
 
 # libFuzzer's lines go to the log; a word from them to the terminal now and then.
@@ -29,7 +45,7 @@ fuzz_one() { # name, seconds, jobs
     mkdir -p "$corpus" "$findings"
     : >"$log"
     before=$(find "$findings" -name "$name-*" | wc -l)
-    nice -n 10 "build/fuzz/tests/fuzz/fuzz_$name" "${options[@]}" "$corpus" "tests/fuzz/corpus/$name" 2>&1 |
+    nice -n 10 "$(fuzz_program "$name")" "${options[@]}" "$corpus" "tests/fuzz/corpus/$name" 2>&1 |
         fuzz_progress "$name" "$log" || code=$?
     after=$(find "$findings" -name "$name-*" | wc -l)
     executed=$(fuzz_figure "$log" number_of_executed_units)
@@ -66,9 +82,7 @@ run_fuzz() {
         shift
     done
     [[ ${#names[@]} -gt 0 ]] || mapfile -t names < <(fuzz_targets)
-    configure fuzz clang -Dfuzz=true -Dtests=disabled -Djemalloc=false -Doptimization=2 \
-        -Db_sanitize=address,undefined -Db_lundef=false >&2 || die "configuring build/fuzz failed"
-    ninja -C build/fuzz "${names[@]/#/tests/fuzz/fuzz_}" >&2 || die "building the fuzzers failed"
+    build_fuzz_targets "${names[@]}"
     mkdir -p build/logs
     export ASAN_OPTIONS="detect_leaks=1:detect_stack_use_after_return=1"
     export UBSAN_OPTIONS="halt_on_error=1:print_stacktrace=1"
@@ -89,7 +103,8 @@ command_help() {
 
 Builds the fuzz targets with clang, libFuzzer and the address and undefined-behaviour sanitizers,
 and runs one after the other at low priority, from the committed inputs and what earlier runs kept.
-Ends with one line of JSON; exit code 0 only if nothing was found.
+Ends with one line of JSON; exit code 0 only if nothing was found. The target client_lists is a Python
+program for the Python and Node clients, and runs as one process.
 
     NAME          targets (default: all; --list prints them)
     --minutes M   time per target (default 1)
@@ -103,6 +118,6 @@ TEXT
 }
 
 command_run() {
-    need "$packages_build $packages_clang"
+    need "$packages_build $packages_clang python3 python3-h2 python3-protobuf"
     run_fuzz "$@"
 }

@@ -3,7 +3,6 @@
 
 # Takes about 20 s.
 
-import base64
 import json
 import pathlib
 import random
@@ -24,16 +23,11 @@ from flotilla._revocations import parse_lists  # noqa: E402
 
 NEW_KEY = "-noenc", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"
 PASSWORD = "correct horse"
-# It prints the number of revoked certificates in each text, or null.
+# It prints the number of revoked certificates in each text.
 NODE_PARSER = f"""
 const {{ parseLists }} = require("{ROOT}/clients/node/dist/revocations.js");
-console.log(JSON.stringify(JSON.parse(require("fs").readFileSync(0)).map((text) => {{
-  try {{
-    return parseLists(text).size;
-  }} catch (error) {{
-    if (!(error instanceof RangeError)) throw error;
-  }}
-}})));"""
+const texts = JSON.parse(require("fs").readFileSync(0));
+console.log(JSON.stringify(texts.map((text) => parseLists(text).size)));"""
 
 
 def openssl(*arguments, **options):
@@ -147,18 +141,7 @@ class Revocation(unittest.TestCase):
         self.put_lists(list_of(self.root, "01"), list_of(self.root, "0A")[:-40])
         self.wait_refused(drivers, "ca.crl is unreadable")
 
-    def test_our_own_parsers_find_every_serial_and_survive_any_damage(self):
-        def count(text):
-            try:
-                return len(parse_lists(text.encode()))
-            except ValueError:
-                return None
-
-        def damaged(der):
-            at = draw.randrange(len(der))
-            der = der[:at] + draw.randbytes(draw.randrange(3)) + der[at + draw.randrange(3):]
-            return f"-----BEGIN X509 CRL-----\n{base64.b64encode(der).decode()}\n-----END X509 CRL-"
-
+    def test_our_own_parsers_find_every_serial(self):
         draw, sizes = random.Random(1), [0, 1, 3, 3000]
         serials = [[f"{draw.randrange(0x10, 0x100):X}{draw.randbytes(draw.randrange(4, 19)).hex()}"
                     for _ in range(size)] for size in sizes]
@@ -166,12 +149,15 @@ class Revocation(unittest.TestCase):
         for text, some in zip(texts, serials):
             self.assertEqual({serial for _, serial in parse_lists(text.encode())},
                              {int(serial, 16) for serial in some})
-        texts += [damaged(base64.b64decode(texts[2].split("-----")[2])) for _ in range(5000)]
-        by_node = json.loads(subprocess.check_output(["node", "-e", NODE_PARSER], text=True,
-                                                     input=json.dumps(texts)))
-        for counts in by_node, list(map(count, texts)):
-            self.assertEqual(counts[:len(sizes)], sizes)
-            self.assertIn(None, counts)
+        self.assertEqual(json.loads(subprocess.check_output(
+            ["node", "-e", NODE_PARSER], text=True, input=json.dumps(texts))), sizes)
+
+    def test_our_own_parsers_survive_their_corpus_and_a_short_run_of_their_fuzzer(self):
+        with tempfile.TemporaryDirectory() as grown:
+            subprocess.run([ROOT / "tests/fuzz/fuzz_client_lists.py", "-seed=1", "-runs=2000",
+                            f"-artifact_prefix={grown}/", grown,
+                            ROOT / "tests/fuzz/corpus/client_lists"],
+                           check=True, stdout=subprocess.DEVNULL)
 
 
 if __name__ == "__main__":
