@@ -42,7 +42,9 @@ class Freeze:
 
 
 def statements(wallet: Wallet, until: int | None = None) -> Statements:
-    return {account.id: list(wallet.ledger.statement(account.id, until=until, with_pending=True))
+    """Even those that are not exact, so that a judge can name what they lack."""
+    return {account.id: list(wallet.ledger.statement(account.id, until=until, with_pending=True,
+                                                     allow_inexact=True))
             for account in wallet.ledger.accounts()}
 
 
@@ -59,10 +61,12 @@ def add_up(wallet: Wallet) -> Iterator[Finding]:
     if total := sum(account.posted for account in accounts):
         yield "unbalanced", f"the accounts add up to {total}"
     for account in accounts:
-        statement = wallet.ledger.statement(account.id, until=account.at)
+        statement = wallet.ledger.statement(account.id, until=account.at, allow_inexact=True)
         total = sum(entry.amount for entry in statement)
-        if total != account.posted or not statement.exact:
+        if total != account.posted:
             yield "unbalanced", f"{account.id} has {account.posted}, and its statement {total}"
+        elif not statement.exact:
+            yield "unbalanced", f"the statement of {account.id} is not exact"
 
 
 def as_told(books: Statements, payments: Iterable[Payment]) -> Iterator[Finding]:

@@ -56,6 +56,9 @@ class Wallet(unittest.TestCase):
             self.assertEqual(shell("./cli.py transfer salary-1 bank ada 1000").returncode, 1)
             with flotilla.Client(servers.router_address) as db:
                 db.put(first_key_of("ada") + "available", "1", may_damage_ledgers=True)
+                wallet = wallet_demo.Wallet(db)
+                self.assertEqual([kind for kind, _ in books.add_up(wallet)], ["unbalanced"] * 2)
+                self.assertIn("ada", books.statements(wallet))
             self.assertEqual([kind for kind, _ in books.check(servers)[1]], ["failed_checks"])
 
 
