@@ -41,13 +41,14 @@ static void locate(struct planner *planner, const struct plan_view *view) {
 }
 
 /* Damage may be found while a scheduler's operator is under way. It must not go on to remove what
- * may be the only whole replica. */
+ * may be the only whole replica, or to let a suspect one lead. */
 static bool meets_damage(const struct plan_view *view, const struct plan_entry *entry) {
     const struct plan_operator *operator_ = &entry->operator_;
     if (operator_->scheduler == PLAN_BY_HAND) return false;
+    const enum plan_step_kind kind = operator_->steps[operator_->at].kind;
     if (operator_->scheduler != PLAN_MERGE)
         return view->ranges[entry->range].damaged &&
-               operator_->steps[operator_->at].kind == PLAN_STEP_MOVE;
+               (kind == PLAN_STEP_MOVE || kind == PLAN_STEP_LEAD);
     uint32_t first = entry->range > 0 ? entry->range - 1 : 0;
     for (uint32_t i = first; i <= entry->range + 1 && i < view->range_count; i++) {
         const struct plan_range *row = &view->ranges[i];

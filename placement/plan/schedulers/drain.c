@@ -10,6 +10,11 @@
 static void move_leader(struct plan_round *round, uint32_t range) {
     const struct plan_range *row = &round->view->ranges[range];
     const struct plan_node *node = &round->view->nodes[row->leader];
+    if (row->damaged) {
+        plan_problem(round->planner, node->node_id, row->range_id,
+                     "is damaged, so its leader is moved only by hand: see `flotilla admin check`");
+        return;
+    }
     uint32_t to = plan_heir(round, range);
     (void)plan_transfer(round, PLAN_DRAIN, range, to, "node %s is being %s",
                         plan_word(round->view, node->node_id).text,
@@ -106,10 +111,10 @@ static void warn_of_pause(struct plan_round *round, uint32_t node) {
 void plan_drain(struct plan_round *round) {
     for (uint32_t i = 0; i < round->view->node_count; i++)
         warn_of_pause(round, i);
-    if (plan_paused(round, PLAN_DRAIN) || !anything_to_drain(round->view)) return;
+    if (!anything_to_drain(round->view)) return;
     for (uint32_t i = 0; i < round->view->range_count; i++) {
-        if (round->searches >= SEARCHES_MAX) return;
-        drain_range(round, i);
+        if (!plan_paused(round, PLAN_DRAIN) && round->searches < SEARCHES_MAX)
+            drain_range(round, i);
         warn_of_quorum(round, i);
     }
 }

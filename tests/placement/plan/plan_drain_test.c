@@ -101,6 +101,25 @@ Test(plan_drain, warns_when_a_quorum_needs_one_of_two_drained_nodes) {
     cr_assert(cluster_says(&cluster, "undrain all but one"));
 }
 
+Test(plan_drain, warns_of_a_quorum_while_it_is_paused) {
+    cluster.view.settings.paused = 1u << PLAN_DRAIN;
+    cluster_node(&cluster, 2)->state = cluster_node(&cluster, 3)->state = PLAN_NODE_DRAINING;
+    cluster_round(&cluster);
+    cr_assert(cluster_says(&cluster, "undrain all but one"));
+    uint64_t cursor = 0;
+    for (const struct plan_operator *next; (next = planner_next(cluster.planner, &cursor));)
+        cr_assert_neq(next->scheduler, PLAN_DRAIN);
+}
+
+Test(plan_drain, leaves_the_leader_of_a_damaged_range_to_a_person) {
+    for (uint32_t i = 0; i < cluster.view.range_count; i++)
+        cluster.ranges[i].damaged = true;
+    cluster_node(&cluster, 2)->state = PLAN_NODE_DRAINING;
+    cluster_round(&cluster);
+    cr_assert(cluster_says(&cluster, "its leader is moved only by hand"));
+    cr_assert_eq(planner_operator_count(cluster.planner), 0);
+}
+
 static void refuse_operator_of_first_range(enum plan_scheduler scheduler) {
     const struct plan_operator *operator_ = planner_operator(cluster.planner, 1);
     cr_assert(operator_ && operator_->scheduler == scheduler);
