@@ -11,6 +11,8 @@ struct range_compared {
     uint64_t damaged_ms; /* when damage was first found; 0: none, or all have agreed since */
     /* With damage: the node that cannot read its replica; 0: the replicas differ. */
     uint64_t unreadable_node;
+    /* With damage: the last node whose hash alone differed from a majority's; 0: none. */
+    uint64_t odd_node;
 };
 
 #endif

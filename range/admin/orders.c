@@ -180,11 +180,21 @@ static enum outcome change(struct range_replica *replica, struct range_replica_s
     return outcome;
 }
 
+/* They are the last choice of an heir. */
+static void add_suspects(const struct range_replica *replica, struct range_unfit_nodes *unfit) {
+    for (uint32_t i = 0; i < replica->descriptor.replica_count; i++) {
+        const uint64_t node_id = replica->descriptor.replicas[i].node_id;
+        if (unfit->count < RANGE_UNFIT_MAX && range_is_suspect(replica, node_id))
+            unfit->node_ids[unfit->count++] = node_id;
+    }
+}
+
 static enum outcome move(struct range_standing_order *standing, struct buf *text) {
     struct range_replica *replica = standing->replica;
     /* The verdict that came with the order may be newer than the worker's. */
     struct range_unfit_nodes unfit;
     range_fitness_verdict(replica->worker->store->fitness, replica->worker->now_us, &unfit);
+    add_suspects(replica, &unfit);
     const struct range_replica_goal goal = {.to = standing->order.to_node,
                                             .from = standing->order.from_node,
                                             .force = standing->order.force,
@@ -207,6 +217,11 @@ static enum outcome move(struct range_standing_order *standing, struct buf *text
         listen(replica);
         return GOES_ON;
     case RANGE_STEP_TRANSFER:
+        if (range_is_suspect(replica, step.transfer_to)) {
+            buf_printf(text, ", whose replica may be damaged: see `flotilla admin check`");
+            listen(replica);
+            return HINDERED;
+        }
         range_transfer_to_node(replica->worker, range_replica_id(replica), step.transfer_to);
         standing->look_us = replica->worker->now_us + SLOW_LOOK_US;
         return GOES_ON;

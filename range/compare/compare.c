@@ -6,6 +6,7 @@
  *      lost frame or a new leader costs time only.
  *   3. When every replica has finished or is silent, the leader proposes a VERDICT entry
  *      (verdict.h). It changes range_state.compared, which heartbeats report to placement.
+ *      A replica that it names is barred (core/suspects.c).
  *
  * A replica has one comparison at a time. A newer CHECKSUM entry or a snapshot ends it, and so does
  * a split or a merge: a verdict counts only for the span that was hashed. */
@@ -90,8 +91,10 @@ void range_compare_apply_checksum(struct range_replica *replica, const struct ra
 static void log_verdict(const struct range_replica *replica, const struct range_verdict *verdict) {
     if (verdict->outcome == RANGE_VERDICT_DIFFER)
         log_error("range_replicas_differ",
-                  "%s index=%" PRIu64 " advice=\"run flotilla admin check --range %" PRIu64 "\"",
-                  replica->log_prefix, verdict->index, range_replica_id(replica));
+                  "%s index=%" PRIu64 " odd_node=%" PRIu64
+                  " advice=\"run flotilla admin check --range %" PRIu64 "\"",
+                  replica->log_prefix, verdict->index, verdict->odd_node,
+                  range_replica_id(replica));
     else if (verdict->outcome == RANGE_VERDICT_UNREADABLE)
         log_error("range_replica_unreadable",
                   "%s index=%" PRIu64 " on_node=%" PRIu64
@@ -122,6 +125,7 @@ void range_compare_apply_verdict(struct range_replica *replica, const struct raf
         log_verdict(replica, &verdict);
         if (replica->leads) count_verdict(verdict.outcome);
         range_verdict_note(&verdict, &replica->range_state.compared);
+        range_unfit_follow(replica);
     }
     replica->apply.broadcast_commit = replica->leads;
     replica->apply.record_changed = true;
@@ -197,6 +201,10 @@ static void conclude(struct range_comparison *comparison) {
     verdict.outcome = range_verdict_judge(comparison->answers, comparison->count, &unreadable);
     if (verdict.outcome == RANGE_VERDICT_UNREADABLE)
         verdict.unreadable_node = comparison->nodes[unreadable];
+    uint32_t odd = 0;
+    if (range_store_has(replica->worker->store, FEATURE_ODD_REPLICAS) &&
+        range_verdict_find_odd(comparison->answers, comparison->count, &odd))
+        verdict.odd_node = comparison->nodes[odd];
     struct buf body = {0};
     struct raft_log_id id;
     range_verdict_encode(&body, &verdict);

@@ -323,6 +323,7 @@ struct range_replica {
      * range_id 0: none. */
     struct range_descriptor sibling;
     uint64_t offered_to_node;      /* that leadership was last offered to; 0: none */
+    uint64_t chosen_term;          /* for which it was handed a damaged range (suspects.c) */
     struct raft_log_id removed_at; /* from LEAVING on: known to be committed when it ended */
     struct {
         uint64_t claimant, until_us;
@@ -424,5 +425,14 @@ void range_replica_put_apply_state(const struct range_replica *replica, struct s
 /* Puts all that a new replica has on disk into a batch. */
 void range_replica_put_birth(struct range_replica *replica, struct storage_batch *batch,
                              const struct raft_hard_state *hard_state);
+
+/* ---- suspects.c ---- */
+
+/* Whether a comparison has singled out the range's replica on that node. */
+bool range_is_suspect(const struct range_replica *replica, uint64_t node_id);
+/* It is suspect, and no person has made it the leader: its data must reach nobody. */
+bool range_replica_is_barred(const struct range_replica *replica);
+/* Before the message is stepped. */
+void range_replica_note_choice(struct range_replica *replica, const struct raft_message *message);
 
 #endif

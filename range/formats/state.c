@@ -9,6 +9,7 @@
 #define HAS_FORGOTTEN 64U
 #define HAS_HISTORY 128U
 #define IS_COHESIVE 256U
+#define HAS_ODD_NODE 512U
 
 static uint64_t mask_of(const struct range_state *state) {
     bool compared = state->compared.at_ms > 0 || state->compared.damaged_ms > 0;
@@ -18,7 +19,7 @@ static uint64_t mask_of(const struct range_state *state) {
            (state->freeze.left_id > 0 ? HAS_FREEZE : 0) | (state->swept > 0 ? HAS_SWEPT : 0) |
            (compared ? HAS_COMPARED : 0) | (expiry ? HAS_EXPIRY : 0) |
            (state->forgotten.kept ? HAS_FORGOTTEN : 0) | (state->history_ts > 0 ? HAS_HISTORY : 0) |
-           (state->cohesive ? IS_COHESIVE : 0);
+           (state->cohesive ? IS_COHESIVE : 0) | (state->compared.odd_node > 0 ? HAS_ODD_NODE : 0);
 }
 
 bool range_state_is_empty(const struct range_state *state) {
@@ -78,6 +79,7 @@ void range_state_encode(struct buf *out, const struct range_state *state) {
     }
     if (mask & HAS_FORGOTTEN) range_forgotten_encode(out, &state->forgotten);
     if (mask & HAS_HISTORY) encode_u64(out, state->history_ts);
+    if (mask & HAS_ODD_NODE) encode_varint(out, state->compared.odd_node);
 }
 
 static bool decode_merge(struct decoder *in, struct range_merge *merge) {
@@ -125,6 +127,8 @@ enum status range_state_decode(struct decoder *in, struct range_state *ret_state
     if (mask & HAS_FORGOTTEN) range_forgotten_decode(in, &state.forgotten);
     if (mask & HAS_HISTORY) state.history_ts = decode_u64(in);
     state.cohesive = (mask & IS_COHESIVE) != 0;
+    if (mask & HAS_ODD_NODE) state.compared.odd_node = decode_varint(in);
+    sound = sound && (state.compared.damaged_ms != 0 || state.compared.odd_node == 0);
     sound = sound && state.swept <= state.safe_point;
     if (in->failed || !sound || mask == 0 || mask != mask_of(&state)) return STATUS_CORRUPTION;
     *ret_state = state;

@@ -16,6 +16,7 @@
  *     bit 6   what was forgotten (forgotten.h; from cluster version 6 on)
  *     bit 7   history_ts u64 (from cluster version 7 on)
  *     bit 8   cohesive; no bytes (from cluster version 9 on)
+ *     bit 9   the odd node of `compared` varint (from cluster version 11 on)
  *
  * A field that is zero has no bit and costs nothing; a state without any is not written at all. */
 #ifndef FLOTILLA_RANGE_STATE_H

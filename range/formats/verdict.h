@@ -2,9 +2,10 @@
  *
  *   answer  := index varint ‖ state u8 ‖ hash u64              in a Raft frame (raft_frame.h)
  *   VERDICT := index varint ‖ span_version varint ‖ outcome u8 ‖ time in ms varint ‖
- *              unreadable node varint                          the body of a log entry
+ *              unreadable node varint ‖ [odd node varint]      the body of a log entry
  *
- * The index is that of the CHECKSUM entry. Both exist from cluster version 5 on. */
+ * The index is that of the CHECKSUM entry. Both exist from cluster version 5 on. The odd node
+ * is written from version 11 on, unless it is 0. */
 #ifndef FLOTILLA_RANGE_VERDICT_H
 #define FLOTILLA_RANGE_VERDICT_H
 
@@ -32,11 +33,16 @@ struct range_verdict {
     enum range_verdict_outcome outcome;
     uint64_t at_ms;           /* positive */
     uint64_t unreadable_node; /* UNREADABLE; else 0 */
+    uint64_t odd_node;        /* DIFFER, if range_verdict_find_odd finds one; else 0 */
 };
 
 /* `ret_unreadable` is set with UNREADABLE: the place of such a replica in `answers`. */
 enum range_verdict_outcome range_verdict_judge(const struct range_answer *answers, uint32_t count,
                                                uint32_t *ret_unreadable);
+/* Whether one hash differs, and all others are equal and a majority of `count`. */
+bool range_verdict_find_odd(const struct range_answer *answers, uint32_t count, uint32_t *ret_odd);
+/* Whether the replicas are known to differ. */
+bool range_compared_differ(const struct range_compared *compared);
 /* Only an agreement of all replicas clears damage. */
 void range_verdict_note(const struct range_verdict *verdict, struct range_compared *compared);
 /* A merge: the result is as old as the older half, and damaged if either half is. */

@@ -89,7 +89,7 @@ struct range_replica_transfer {
 
 /* One bit for each replica, by its place in the descriptor. */
 struct range_unfit_voters {
-    uint32_t unfit, full, shunned, drained;
+    uint32_t unfit, full, shunned, drained, suspect;
 };
 
 struct range_unfit_voters range_unfit_voters(const struct range_replica *replica);

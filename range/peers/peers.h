@@ -61,6 +61,8 @@ void range_resting_tick(struct range_worker *worker);
 void range_transfer_request(struct range_pending *pending);
 void range_transfer_to_node(struct range_worker *worker, uint64_t range_id, uint64_t to_node);
 void range_transfer_drain(struct range_worker *worker);
+/* A barred leader hands its leadership on (core/suspects.c); other replicas do nothing. */
+void range_transfer_if_barred(struct range_replica *replica);
 /* All may be asked again to lead, also those who handed it back. */
 void range_transfer_forget_returns(struct range_worker *worker);
 void range_transfer_follow(struct range_replica *replica);
@@ -79,7 +81,7 @@ void range_transfer_detach(struct range_replica *replica);
 
 /* Takes in placement's verdict. Returns whether this node is unfit. */
 bool range_unfit_tick(struct range_worker *worker);
-/* The replica has come from a worker that may have held another verdict. */
+/* The replica has come from a worker that may have held another verdict, or has other suspects. */
 void range_unfit_follow(struct range_replica *replica);
 /* Whether the range's leadership is kept away from that node. */
 bool range_unfit_is_shunned(const struct range_replica *replica, uint64_t node_id);

@@ -1,5 +1,5 @@
 /* Leadership to other nodes: asked for by a client or the operator, or because the node drains, is
- * full, or is unfit. */
+ * full, or is unfit, or because the replica is barred. */
 #include "range/peers/internal.h"
 
 #include <inttypes.h>
@@ -68,6 +68,7 @@ void range_transfer_regain_lease(struct range_replica *replica) {
         !list_empty(&replica->transfer->requests))
         return;
     if (range_unfit_is_shunned(replica, worker->store->config.node_id)) return;
+    if (range_is_suspect(replica, worker->store->config.node_id)) return; /* a new term bars it */
     struct raft_view view;
     raft_view(replica->raft, &view);
     if (view.applied == view.last_index) raft_regain_lease(replica->raft);
@@ -88,14 +89,14 @@ static uint32_t bit_of(const struct range_descriptor *descriptor,
     return UINT32_C(1) << (replica - descriptor->replicas);
 }
 
-/* The voter that is furthest with the log, of those that answer and are not to be avoided. One
- * that keeps up and is not drained comes before all others. */
+/* The voter that is furthest with the log, of those that answer and are neither suspect nor to be
+ * avoided. One that keeps up and is not drained comes before all others. */
 static const struct range_replica_ref *best_successor(const struct range_replica *replica,
                                                       uint32_t avoided) {
     struct raft_view view;
     raft_view(replica->raft, &view);
     const struct range_replica_ref *best = NULL;
-    const uint32_t drained = range_unfit_voters(replica).drained;
+    const struct range_unfit_voters voters = range_unfit_voters(replica);
     uint64_t best_match = 0;
     bool best_is_preferred = false;
     for (uint32_t i = 0; i < view.progress_count; i++) {
@@ -105,8 +106,8 @@ static const struct range_replica_ref *best_successor(const struct range_replica
         const struct range_replica_ref *to =
             range_descriptor_replica(&replica->descriptor, progress->id);
         if (!to || !range_replica_stays_voter(to)) continue;
-        if (avoided & bit_of(&replica->descriptor, to)) continue;
-        const bool is_preferred = !(drained & bit_of(&replica->descriptor, to)) &&
+        if ((avoided | voters.suspect) & bit_of(&replica->descriptor, to)) continue;
+        const bool is_preferred = !(voters.drained & bit_of(&replica->descriptor, to)) &&
                                   progress->match + RANGE_PROMOTE_LAG_MAX >= view.commit;
         if (best_is_preferred && !is_preferred) continue;
         if (best && is_preferred == best_is_preferred && progress->match <= best_match) continue;
@@ -147,6 +148,20 @@ static void hand_to_fit(struct range_replica *replica) {
     if (!to) return; /* asked again at the next tick */
     replica->transfer->retry_us =
         replica->worker->now_us + UNFIT_RETRY_ELECTIONS * config->election_ticks * config->tick_us;
+    if (begin(replica, to) == STATUS_OK)
+        replica->figures.drain_offered = bit_of(&replica->descriptor, to);
+}
+
+void range_transfer_if_barred(struct range_replica *replica) {
+    const struct range_worker *worker = replica->worker;
+    const struct range_store_config *config = &worker->store->config;
+    if (!replica->leads || !range_replica_is_barred(replica)) return;
+    if (worker->now_us < replica->transfer->retry_us) return;
+    const struct range_replica_ref *to =
+        next_successor(replica, range_unfit_voters(replica).shunned);
+    if (!to) return; /* asked again at the next tick or request */
+    replica->transfer->retry_us =
+        worker->now_us + RANGE_TRANSFER_RETRY_ELECTIONS * config->election_ticks * config->tick_us;
     if (begin(replica, to) == STATUS_OK)
         replica->figures.drain_offered = bit_of(&replica->descriptor, to);
 }

@@ -3,6 +3,7 @@
  *
  *  U1  A voter is *shunned* if its node is unfit, and the range's unfit voters are a minority.
  *      Where most are unfit, nobody is shunned, so no range waits for a leader on that account.
+ *      Suspects (core/suspects.c) count towards that majority, since they do not lead either.
  *  U2  A shunned replica hands the leadership to a fit one, for as long as it leads (transfer.c).
  *  U3  It ignores a transfer, and stands for election late. It does stand: its log may be needed.
  *  U4  No leader begins a transfer to a shunned replica, since writes wait while one fails.
@@ -26,6 +27,17 @@ static uint32_t voters_named(const struct range_replica *replica, const uint64_t
     return bits;
 }
 
+static uint32_t suspects(const struct range_replica *replica) {
+    if (replica->range_state.compared.damaged_ms == 0) return 0;
+    uint32_t bits = 0;
+    for (uint32_t i = 0; i < replica->descriptor.replica_count; i++) {
+        const struct range_replica_ref *ref = &replica->descriptor.replicas[i];
+        if (range_replica_stays_voter(ref) && range_is_suspect(replica, ref->node_id))
+            bits |= 1U << i;
+    }
+    return bits;
+}
+
 static bool are_minority(const struct range_replica *replica, uint32_t voters) {
     int all = 0;
     for (uint32_t i = 0; i < replica->descriptor.replica_count; i++)
@@ -37,10 +49,11 @@ struct range_unfit_voters range_unfit_voters(const struct range_replica *replica
     const struct range_unfit_nodes *verdict = &replica->worker->liveness->verdict;
     struct range_unfit_voters voters = {
         .unfit = voters_named(replica, verdict->node_ids, verdict->count),
-        .drained = voters_named(replica, verdict->drained_ids, verdict->drained_count)};
+        .drained = voters_named(replica, verdict->drained_ids, verdict->drained_count),
+        .suspect = suspects(replica)};
     if (voters.unfit == 0) return voters;
     voters.full = voters_named(replica, verdict->node_ids, verdict->full_count);
-    if (are_minority(replica, voters.unfit)) voters.shunned = voters.unfit;
+    if (are_minority(replica, voters.unfit | voters.suspect)) voters.shunned = voters.unfit;
     return voters;
 }
 
@@ -73,6 +86,7 @@ void range_unfit_follow(struct range_replica *replica) {
     const struct range_unfit_voters voters = range_unfit_voters(replica);
     raft_set_reluctant(replica->raft,
                        range_unfit_is_shunned(replica, worker->store->config.node_id));
-    raft_set_yielding(replica->raft, worker->liveness->drained &&
-                                         are_minority(replica, voters.drained | voters.unfit));
+    const bool can_yield = are_minority(replica, voters.drained | voters.unfit | voters.suspect);
+    raft_set_yielding(replica->raft, range_is_suspect(replica, worker->store->config.node_id) ||
+                                         (worker->liveness->drained && can_yield));
 }

@@ -244,6 +244,7 @@ void range_replica_activate(struct range_replica *replica, const struct raft_har
         raft_new(&config, &storage, &initial, &replica->conf, replica->applied.applied.index);
     range_life_enter(replica, RANGE_ACTIVE);
     if (replica->worker->declines) raft_decline_leadership(replica->raft);
+    if (range_replica_is_barred(replica)) range_unfit_follow(replica);
     list_push_back(&replica->worker->awake, &replica->in_awake);
     range_liveness_watch(replica);
     range_merge_follow(replica);

@@ -65,6 +65,12 @@ struct range_shrinking {
 
 /* ---- incoming.c ---- */
 
+/* Of a leader (withhold.c). */
+struct range_withholding {
+    uint64_t awaited_index, awaited_us; /* the first uncommitted entry, and since when it is that */
+    uint64_t logged_term;               /* the last in which a withheld snapshot was logged */
+};
+
 /* Of a replica. */
 struct range_replica_snapshots {
     struct range_snapshot_receive *receive; /* NULL: none under way */
@@ -74,6 +80,7 @@ struct range_replica_snapshots {
     uint64_t outgrown_term; /* the last in which it led with a log beyond its worth */
     uint64_t rested_us;     /* on a full disk, it takes no snapshot before */
     struct range_shrinking shrinking;
+    struct range_withholding withholding;
 };
 
 /* Of a worker, those that are sent included. */
@@ -164,5 +171,10 @@ void range_snapshot_outrun(const struct range_replica *replica, uint64_t index);
 /* Ends an offer to that replica which has long been turned away. It holds rows that may have been
  * deleted since, and the place of another range's offer. */
 void range_snapshot_withdraw(struct range_replica *replica, uint64_t to_replica);
+
+/* ---- withhold.c ---- */
+
+/* Whether the leader must not send a snapshot to that replica now, because the range is damaged. */
+bool range_snapshot_is_withheld(struct range_replica *replica, uint64_t to_replica);
 
 #endif

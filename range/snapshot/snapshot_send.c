@@ -256,7 +256,7 @@ void range_snapshot_withdraw(struct range_replica *replica, uint64_t to_replica)
 enum status range_snapshot_cut(struct range_replica *replica, uint64_t to_replica,
                                struct raft_snapshot *ret_snapshot) {
     const struct range_replica_ref *to = range_descriptor_replica(&replica->descriptor, to_replica);
-    if (!to) return STATUS_BUSY;
+    if (!to || range_snapshot_is_withheld(replica, to_replica)) return STATUS_BUSY;
     struct snapshot_send *send = find_send(replica, to_replica);
     /* One that is under way is worth keeping as long as the log goes on where it ends. */
     if (send && send->state.applied.index + 1 < replica->host.log.first_index) {
@@ -395,6 +395,10 @@ static void pump_one(struct snapshot_send *send) {
     if (!send->started) return;
     if (has_caught_up(send)) {
         finish(send, false);
+        return;
+    }
+    if (range_snapshot_is_withheld(send->replica, send->to_replica)) {
+        finish(send, true);
         return;
     }
     if (is_overdue(send) && worker->snapshots->tokens > 0) {

@@ -93,6 +93,19 @@ static bool check_leader(const struct admission *call) {
     return false;
 }
 
+/* Nothing is answered from the data of a barred replica, the outcome of a write included. */
+static bool check_barred(const struct admission *call) {
+    const enum range_request_kind kind = call->request.kind;
+    if (!range_replica_is_barred(call->replica) || kind == RANGE_TRANSFER ||
+        kind == RANGE_CHANGE_REPLICAS || kind == RANGE_IMPORT)
+        return true;
+    if (!check_leader(call)) return false;
+    range_transfer_if_barred(call->replica); /* a quiet leader is not ticked */
+    note_stall(call, STALL_ELECTIONS);
+    refuse(call, RANGE_REPLY_BUSY);
+    return false;
+}
+
 /* A frozen range is about to be absorbed, or goes on in a moment. Its leadership may move. */
 static bool check_frozen(const struct admission *call) {
     if (call->replica->range_state.freeze.left_id == 0 || call->request.kind == RANGE_TRANSFER)
@@ -688,6 +701,7 @@ static void admit_call(struct admission *call) {
         if (check_leader(call)) admit_describe(call);
         return;
     }
+    if (!check_barred(call)) return;
     bool reads = call->request.kind == RANGE_GET || call->request.kind == RANGE_SCAN;
     bool is_behind = reads && !call->replica->leads && range_apply_keep_up(call->replica);
     if (reads && is_stale_read(call)) {

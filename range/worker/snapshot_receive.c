@@ -463,6 +463,7 @@ static void adopt(struct range_replica *replica, const struct range_snapshot_rec
     range_forget_gained(replica);
     range_size_received(replica, receive->writer.row_bytes);
     range_compare_overtaken(replica);
+    range_unfit_follow(replica);
     replica->applying->entry_commands = RANGE_ENTRY_APPLIED_UNKNOWN;
     range_descriptor_done(&before);
 }

@@ -78,6 +78,7 @@ static enum fate step_message(struct range_replica *replica, uint64_t from_node,
     if (message->kind == RAFT_MSG_READ_INDEX && range_unsafe_recovery_pending(replica))
         return DROPPED;
     if (!range_read_follower_hear(replica, message)) return STEPPED;
+    range_replica_note_choice(replica, message);
     enum status status = raft_step(replica->raft, message);
     if (status == STATUS_CORRUPTION) stop_without_log(replica, from_node);
     range_replica_follow_role(replica);

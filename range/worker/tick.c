@@ -41,6 +41,7 @@ static void tick_ranges(struct range_worker *worker, uint32_t missed_ticks) {
         raft_allow_for_syncs(replica->raft, range_worker_expected_sync_us(worker));
         raft_tick(replica->raft);
         range_transfer_regain_lease(replica);
+        range_transfer_if_barred(replica);
         range_replica_follow_role(replica);
         range_change_tick(replica);
         if (raft_has_ready(replica->raft) || raft_quiet(replica->raft))

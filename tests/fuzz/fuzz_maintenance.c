@@ -31,6 +31,7 @@ static void read_comparison(struct slice bytes) {
     if (range_verdict_decode(bytes, &verdict)) return;
     range_verdict_note(&verdict, &compared);
     ASSERT(compared.damaged_ms != 0 || compared.unreadable_node == 0);
+    ASSERT(compared.damaged_ms != 0 || compared.odd_node == 0);
 }
 
 static void read_erasure(struct slice bytes) {

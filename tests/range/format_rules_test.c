@@ -91,6 +91,7 @@ Test(range_format_rules, range_states) {
     check(state, BYTES(1, U64(9)), FLAWS({1, 0}));
     check(state, BYTES(128, 1, U64(9)), FLAWS({2, 0}));
     check(state, BYTES(128, 2), FLAWS({1, 4}));
+    check(state, BYTES(144, 4, 9, 8, 0, 3), FLAWS({3, 0}, {5, 0}));
     cr_assert_eq(state(BYTES(0)), STATUS_CORRUPTION);
 }
 

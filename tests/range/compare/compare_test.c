@@ -182,6 +182,137 @@ Test(range_compare, a_snapshot_ends_the_comparison_that_it_overtakes) {
     cr_assert_eq(compared(1).damaged_ms, 0);
 }
 
+/* ---- what a damaged range does ---- */
+
+static void start_with_a_short_log(struct cluster_config config) {
+    config.log_entries_kept = 8;
+    config.log_compact_step = 4;
+    start(config);
+}
+
+static void outrun_the_log(void) {
+    struct buf command = cluster_add(cluster_key(1, "a"), 1, SLICE_EMPTY);
+    for (int i = 0; i < 50; i++)
+        cr_assert_eq(cluster_write(cluster, 1, slice_from_buf(&command)).result, TXN_DONE);
+    buf_done(&command);
+}
+
+static enum range_reply_code get_from(uint64_t node, enum range_read_mode mode) {
+    struct slice key = cluster_key(1, "z");
+    const struct range_request request = {.kind = RANGE_GET,
+                                          .range_id = 1,
+                                          .timeout_us = SECOND,
+                                          .read_mode = mode,
+                                          .follower = mode != RANGE_READ_STALE,
+                                          .keys = &key,
+                                          .key_count = 1};
+    struct cluster_call *call = cluster_send(cluster, node, &request);
+    cr_assert(cluster_await(cluster, call, 2 * SECOND));
+    const enum range_reply_code code = call->reply.code;
+    cluster_call_free(cluster, call);
+    return code;
+}
+
+static uint64_t applied_at(uint64_t node) {
+    struct range_status status;
+    cr_assert(cluster_status(cluster, node, 1, &status));
+    return status.applied_index;
+}
+
+Test(range_compare, the_odd_replica_leads_and_serves_only_if_a_person_says_so) {
+    start(comparing(12));
+    const uint64_t odd = cluster_leader(cluster, 1);
+    plant(odd, cluster_key(1, "z"), SLICE_LITERAL("1"));
+    cluster_run_us(cluster, PERIOD);
+    cr_assert_neq(cluster_wait_leader(cluster, 1), odd);
+    cr_assert_eq(compared(1).odd_node, odd);
+    for (int round = 0; round < 6; round++) {
+        const uint64_t node = round == 0 ? odd : cluster_wait_leader(cluster, 1);
+        cluster_kill(cluster, node);
+        cluster_run_us(cluster, 3 * SECOND);
+        cr_assert_neq(cluster_wait_leader(cluster, 1), odd);
+        cluster_start(cluster, node);
+        cluster_run_us(cluster, SECOND);
+    }
+    for (uint64_t node = 1; node <= 3; node++) {
+        const enum range_reply_code code = node == odd ? RANGE_REPLY_NOT_LEADER : RANGE_REPLY_OK;
+        cr_assert_eq(get_from(node, RANGE_READ_STALE), code);
+        cr_assert_eq(get_from(node, RANGE_READ_LINEARIZABLE), code);
+    }
+    range_store_transfer(cluster_store(cluster, cluster_wait_leader(cluster, 1)), 1, odd);
+    cluster_run_us(cluster, PERIOD);
+    cr_assert_eq(cluster_leader(cluster, 1), odd);
+    cr_assert_eq(get_from(odd, RANGE_READ_LINEARIZABLE), RANGE_REPLY_OK);
+}
+
+/* Its log is needed, so it wins the election. */
+Test(range_compare, the_odd_replica_overwrites_nobody_even_if_the_range_stops) {
+    start_with_a_short_log(comparing(13));
+    const uint64_t first = cluster_leader(cluster, 1), odd = follower(), behind = odd % 3 + 1;
+    plant(odd, cluster_key(1, "z"), SLICE_LITERAL("1"));
+    cluster_run_us(cluster, PERIOD);
+    cluster_isolate(cluster, behind, true);
+    outrun_the_log();
+    const uint64_t index = applied_at(behind);
+    cluster_kill(cluster, first);
+    cluster_heal(cluster);
+    cluster_run_us(cluster, 30 * SECOND);
+    cr_assert_eq(applied_at(behind), index);
+    cr_assert_neq(get_from(odd, RANGE_READ_LINEARIZABLE), RANGE_REPLY_OK);
+    cluster_start(cluster, first);
+    outrun_the_log();
+    cr_assert_eq(cluster_leader(cluster, 1), first);
+}
+
+Test(range_compare, a_voter_that_may_be_intact_is_overwritten_only_when_the_range_needs_it) {
+    start_with_a_short_log(comparing(14));
+    const uint64_t leader = cluster_leader(cluster, 1), other = follower(), behind = other % 3 + 1;
+    plant(leader, cluster_key(1, "z"), SLICE_LITERAL("1"));
+    plant(other, cluster_key(1, "z"), SLICE_LITERAL("2"));
+    cluster_run_us(cluster, PERIOD);
+    cr_assert(compared(1).damaged_ms != 0 && compared(1).odd_node == 0);
+    cluster_isolate(cluster, behind, true);
+    outrun_the_log();
+    const uint64_t index = applied_at(behind);
+    cluster_heal(cluster);
+    cluster_run_us(cluster, 30 * SECOND);
+    outrun_the_log();
+    cr_assert_eq(applied_at(behind), index);
+    cluster_kill(cluster, other);
+    cluster_run_us(cluster, 5 * SECOND);
+    cr_assert_eq(applied_at(behind), index);
+    cluster_run_us(cluster, 20 * SECOND); /* the next comparison's entry cannot be committed */
+    cr_assert_gt(applied_at(behind), index);
+    outrun_the_log();
+}
+
+Test(range_compare, no_odd_replica_is_named_before_the_upgrade_is_final) {
+    struct cluster_config config = comparing(15);
+    config.version = 10;
+    start(config);
+    plant(follower(), cluster_key(1, "z"), SLICE_LITERAL("1"));
+    cluster_run_us(cluster, PERIOD);
+    cr_assert(compared(1).damaged_ms != 0 && compared(1).odd_node == 0);
+}
+
+/* A letter is a hash, and a dash a replica that has given none. -1: none is odd. */
+static int odd_of(const char *hashes) {
+    struct range_answer answers[RANGE_REPLICAS_MAX] = {0};
+    uint32_t count = 0, odd = 0;
+    for (; hashes[count]; count++)
+        if (hashes[count] != '-')
+            answers[count] =
+                (struct range_answer){.state = RANGE_CHECKSUM_DONE, .hash = (uint8_t)hashes[count]};
+    return range_verdict_find_odd(answers, count, &odd) ? (int)odd : -1;
+}
+
+Test(range_compare, a_replica_is_odd_only_alone_against_a_majority) {
+    cr_assert(odd_of("baa") == 0 && odd_of("aab") == 2 && odd_of("a-baa") == 2);
+    static const char *const unclear[] = {"a", "ab", "aaa", "aa-", "ab-", "abc", "aab-", "aaabb"};
+    for (size_t i = 0; i < sizeof(unclear) / sizeof(unclear[0]); i++)
+        cr_assert_eq(odd_of(unclear[i]), -1, "%s", unclear[i]);
+}
+
 /* The hash takes five seconds, and no leader lasts for one. */
 Test(range_compare, keeps_its_pace_and_outlives_its_leaders) {
     struct cluster_config config = comparing(5);
@@ -329,7 +460,9 @@ Test(range_compare, verdicts_and_answers_are_read_back_or_refused) {
         verdict.outcome = (enum range_verdict_outcome)prng_below(&prng, 6);
         verdict.at_ms = prng_below(&prng, 3);
         verdict.unreadable_node = prng_below(&prng, 3);
-        bool sound = verdict.outcome >= 1 && verdict.outcome <= 4 && verdict.at_ms > 0 &&
+        verdict.odd_node = prng_below(&prng, 2) * prng_between(&prng, 1000, 2000);
+        bool sound = (verdict.odd_node == 0 || verdict.outcome == RANGE_VERDICT_DIFFER) &&
+                     verdict.outcome >= 1 && verdict.outcome <= 4 && verdict.at_ms > 0 &&
                      (verdict.outcome == RANGE_VERDICT_UNREADABLE) == (verdict.unreadable_node > 0);
         buf_clear(&bytes);
         range_verdict_encode(&bytes, &verdict);
@@ -339,7 +472,8 @@ Test(range_compare, verdicts_and_answers_are_read_back_or_refused) {
         cr_assert(!sound ||
                   (read.index == verdict.index && read.outcome == verdict.outcome &&
                    read.span_version == verdict.span_version && read.at_ms == verdict.at_ms &&
-                   read.unreadable_node == verdict.unreadable_node));
+                   read.unreadable_node == verdict.unreadable_node &&
+                   read.odd_node == verdict.odd_node));
 
         struct range_answer answer = {.index = verdict.index, .hash = prng_next(&prng)}, heard;
         answer.state = (enum range_checksum_state)prng_below(&prng, 5);
