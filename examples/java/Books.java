@@ -108,10 +108,13 @@ public final class Books {
     private int balance(String id) throws InterruptedException {
         var request = GetAccountRequest.newBuilder().setLedger(LEDGER).setId(id).build();
         AccountResponse answer = untilAnswered(ledger -> ledger.getAccount(request));
+        if (answer.getResult() != LedgerResult.LEDGER_RESULT_DONE) {
+            return report(1, "refused: " + answer.getText());
+        }
         Balances balances = answer.getAccount().getBalances();
-        return answer.getResult() == LedgerResult.LEDGER_RESULT_DONE
+        return balances.getExact()
                 ? report(0, balances.getAvailable() + " available, " + balances.getHeld() + " held")
-                : report(1, "refused: " + answer.getText());
+                : report(1, "not exact: the balance may be incomplete, as during an import");
     }
 
     private int run(String[] args) throws InterruptedException {

@@ -182,6 +182,12 @@ class Java(unittest.TestCase):
         self.expect(self.books("transfer", "", "c", "d", "1"), NOT_DONE, "rejected: INVALID_ARG")
         self.expect(self.books("transfer", "back", "c", "d", "-1"), USAGE, "^usage")
 
+    def test_a_balance_that_is_not_exact_is_not_printed(self):
+        code, _, err = cluster.run(["ledger", "open", "shop", "old", "EUR", "--importing",
+                                    "--router", self.c.router_address])
+        self.assertEqual(code, 0, err)
+        self.expect(self.books("balance", "old"), REFUSED, "(?m)^not exact: ")
+
     def test_a_transfer_outlasts_silence_proxies_and_pauses(self):
         with Failing(None, from_proxy(404), from_proxy(403),
                      failure(StatusCode.RESOURCE_EXHAUSTED, "NOT_WRITTEN", 2 * 10**6),
