@@ -2,8 +2,9 @@ module example.org/flotilla
 
 go 1.19
 
-// These minimums are Debian 12's. A program should require current versions: see README.md.
+// Older versions of gRPC have known vulnerabilities. A build with Debian 12's older packages does
+// not read this file: see README.md.
 require (
-	github.com/golang/protobuf v1.3.5
-	google.golang.org/grpc v1.33.3
+	github.com/golang/protobuf v1.5.4
+	google.golang.org/grpc v1.83.2
 )
