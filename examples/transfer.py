@@ -96,13 +96,15 @@ def attempts(timeout_s):
 
 def settle(store, request_id, anchor, timeout_s=60):
     """COMMITTED, or ABORTED, which uses the id up at that anchor; UNKNOWN if nobody could tell
-    in time."""
+    in time. The anchor must be the one that the server's answers to the request have named."""
     question = kv.OutcomeRequest(request_id=request_id, anchor=anchor)
     for _ in attempts(timeout_s):
         try:
             outcome = store.Status(question, timeout=10)
         except grpc.RpcError as error:
             outcome = Outcome(state=Outcome.UNKNOWN, text=error.details())
+        if outcome.absent_at_anchor:
+            outcome.state = Outcome.ABORTED
         if outcome.state != Outcome.UNKNOWN:
             break
     return outcome

@@ -166,7 +166,8 @@ class Client:
             request.start, request.as_of = answer.resume, answer.as_of
 
     def settle(self, request_id: bytes) -> Any:
-        outcome = self.store.Status(self.kv.OutcomeRequest(request_id=request_id), timeout=CALL_S)
+        question = self.kv.OutcomeRequest(request_id=request_id, anchor=request_id)
+        outcome = self.store.Status(question, timeout=CALL_S)
         return None if outcome.state == self.kv.Outcome.UNKNOWN else outcome
 
     def transact(self, prefix: bytes, body: Callable[[Transaction], Any]) -> Any:

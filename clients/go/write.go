@@ -198,7 +198,8 @@ func askOutcome(a *attempts, anchor []byte) (Version, error) {
 	return race(a, func(ctx context.Context, l *link, limit time.Duration) (Version, *failure) {
 		answer := &kv.Outcome{}
 		f := l.call(ctx, keyValue+"Status", request, answer, limit)
-		if f == nil && answer.State != kv.Outcome_COMMITTED && answer.State != kv.Outcome_ABORTED {
+		isAbsent := answer.AbsentAtAnchor || answer.State == kv.Outcome_ABORTED
+		if f == nil && answer.State != kv.Outcome_COMMITTED && !isAbsent {
 			f = failureOf(answer)
 		}
 		return Version(answer.Version), f

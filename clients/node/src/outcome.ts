@@ -83,6 +83,7 @@ export async function askOutcome(
   const answer = await session.retry(attempts, async (link, race) => {
     const question = { requestId, anchor };
     const told = await link.call(KEY_VALUE.Status, question, attempts.limitMs(), race);
+    if (told.absentAtAnchor) return told;
     if (["COMMITTED", "ABORTED", "REFUSED"].includes(told.state)) return told;
     if (told.state === "INVALID") throw new Invalid(told.text);
     if (told.state === "DENIED") throw new Denied(told.text);

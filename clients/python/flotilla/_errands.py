@@ -87,7 +87,8 @@ async def outcome(session: Session, request: kv.OutcomeRequest, is_derived: bool
     async def ask(_: Server, link: Link) -> kv.Outcome:
         answer: kv.Outcome = kv.Outcome.FromString(await link.call(
             KEY_VALUE + "Status", request.SerializeToString(), attempts.limit_s()))
-        if answer.state in (kv.Outcome.COMMITTED, kv.Outcome.ABORTED, kv.Outcome.REFUSED):
+        if answer.absent_at_anchor or answer.state in (
+                kv.Outcome.COMMITTED, kv.Outcome.ABORTED, kv.Outcome.REFUSED):
             return answer
         code = {kv.Outcome.DENIED: Code.PERMISSION_DENIED,
                 kv.Outcome.INVALID: Code.INVALID_ARGUMENT}.get(answer.state, Code.UNKNOWN)

@@ -121,13 +121,25 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
 
 /* ---- Status ---- */
 
+struct status_call {
+    struct kv_caller caller;
+    bool names_transaction; /* the anchor is given, and is the request id */
+};
+
+/* A record lies only at its request's anchor, and an id does not tell where a write has that. So
+ * finding none is a verdict only on a transaction. */
 static void on_settled(void *ctx, const struct router_txn_outcome *outcome) {
-    struct kv_caller *caller = ctx;
+    struct status_call *own = ctx;
     struct arena arena = {0};
-    rpc_call_reply_message(caller->call, &txn_outcome_to_proto(&arena, outcome)->base);
+    Flotilla__V1__Outcome *answer = txn_outcome_to_proto(&arena, outcome);
+    if (outcome->state == ROUTER_TXN_ABORTED && !own->names_transaction) {
+        answer->state = FLOTILLA__V1__OUTCOME__STATE__UNKNOWN;
+        answer->absent_at_anchor = true;
+    }
+    rpc_call_reply_message(own->caller.call, &answer->base);
     arena_done(&arena);
-    access_policy_unref(caller->policy);
-    memory_free(caller);
+    access_policy_unref(own->caller.policy);
+    memory_free(own);
 }
 
 static void on_status(void *ctx, struct rpc_call *call, struct slice bytes) {
@@ -143,14 +155,16 @@ static void on_status(void *ctx, struct rpc_call *call, struct slice bytes) {
         rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
     } else {
         const Flotilla__V1__OutcomeRequest *request = (const void *)message;
-        struct kv_caller *caller = MEMORY_NEW(struct kv_caller);
-        *caller = kv_caller_of_call(&service->sessions.backend, call);
-        access_policy_ref(caller->policy);
-        const struct router_port port = kv_access_port(caller);
+        const struct slice id = rpc_slice_from_bytes(request->request_id);
+        const struct slice anchor = rpc_slice_from_bytes(request->anchor);
+        struct status_call *own = MEMORY_NEW(struct status_call);
+        *own = (struct status_call){.caller = kv_caller_of_call(&service->sessions.backend, call),
+                                    .names_transaction = slice_equal(anchor, id)};
+        access_policy_ref(own->caller.policy);
+        const struct router_port port = kv_access_port(&own->caller);
         uint64_t timeout_us = kv_call_timeout_us(call);
         uint64_t deadline_us = timeout_us > 0 ? port.now_us(port.ctx) + timeout_us : 0;
-        router_txn_status(&port, rpc_slice_from_bytes(request->request_id),
-                          rpc_slice_from_bytes(request->anchor), deadline_us, on_settled, caller);
+        router_txn_status(&port, id, anchor, deadline_us, on_settled, own);
     }
     buf_done(&error);
 }

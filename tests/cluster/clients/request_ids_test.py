@@ -67,6 +67,17 @@ class Answers(unittest.TestCase):
         self.assertEqual(status(b"asked", b"asked/key").state, kv.Outcome.COMMITTED)
         self.assertTrue(add(b"asked", b"asked/key").replayed)
 
+    def test_status_gives_no_verdict_at_an_anchor_that_may_be_wrong(self):
+        add(b"wrote", b"wrote/key")
+        book(b"seat/asked", request_id=b"booked")
+        for asked in (b"wrote", b""), (b"wrote", b"z/wrong"), (b"booked", b"seat/asked"):
+            answer = status(*asked)
+            self.assertEqual(answer.state, kv.Outcome.UNKNOWN, asked)
+            self.assertTrue(answer.absent_at_anchor, asked)
+        for asked in (b"wrote", b"wrote/key"), (b"booked", b"booked"), (b"booked", b""):
+            self.assertEqual(status(*asked).state, kv.Outcome.COMMITTED, asked)
+        self.assertEqual(status(b"never", b"never").state, kv.Outcome.ABORTED)
+
     def test_a_write_and_a_transaction_do_not_pass_for_each_other(self):
         for write_far in (False, True):
             for txn_far in (False, True):

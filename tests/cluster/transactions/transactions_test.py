@@ -103,7 +103,8 @@ class Stream(unittest.TestCase):
         node = c.nodes[0]
         node.pause()
         try:
-            status = store.Status.future(kv.OutcomeRequest(request_id=b"patient"), timeout=120)
+            question = kv.OutcomeRequest(request_id=b"patient", anchor=b"patient")
+            status = store.Status.future(question, timeout=120)
             with self.assertRaises(example.grpc.RpcError):  # after the router's default time
                 store.Get(kv.GetRequest(key=b"patient"))
         finally:

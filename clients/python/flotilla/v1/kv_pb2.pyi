@@ -546,10 +546,11 @@ class Operation(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ..., may_damage_ledgers: bool = ..., ttl_ms: _Optional[int] = ...) -> None: ...
 
 class Outcome(_message.Message):
-    __slots__ = ["ended", "key", "lease_ended", "refusal", "replayed", "result", "standby", "state", "steps_differed", "text", "version"]
+    __slots__ = ["absent_at_anchor", "ended", "key", "lease_ended", "refusal", "replayed", "result", "standby", "state", "steps_differed", "text", "version"]
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
     ABORTED: Outcome.State
+    ABSENT_AT_ANCHOR_FIELD_NUMBER: _ClassVar[int]
     COMMITTED: Outcome.State
     CONFLICT: Outcome.State
     DEADLINE: Outcome.State
@@ -571,6 +572,7 @@ class Outcome(_message.Message):
     UNAVAILABLE: Outcome.State
     UNKNOWN: Outcome.State
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    absent_at_anchor: bool
     ended: Reason
     key: bytes
     lease_ended: bool
@@ -582,7 +584,7 @@ class Outcome(_message.Message):
     steps_differed: bool
     text: str
     version: int
-    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., lease_ended: bool = ..., standby: bool = ..., ended: _Optional[_Union[Reason, str]] = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., lease_ended: bool = ..., standby: bool = ..., ended: _Optional[_Union[Reason, str]] = ..., absent_at_anchor: bool = ...) -> None: ...
 
 class OutcomeRequest(_message.Message):
     __slots__ = ["anchor", "request_id"]
