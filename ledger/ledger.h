@@ -68,6 +68,7 @@ struct ledger_change {
     struct ledger_terms terms; /* state 0: it stays. An update reads only state and bounds. */
     struct slice data;
     bool sets_floor, sets_ceiling, sets_data, seals; /* of an update */
+    bool forced; /* the seal is also for an account that ends beyond a bound */
 };
 
 /* Borrowed until the reply. */

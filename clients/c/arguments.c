@@ -13,14 +13,14 @@
 ENDS_WITH(struct flotilla_config, client_name);
 ENDS_WITH(struct flotilla_read_options, after);
 ENDS_WITH(struct flotilla_write_options, may_damage_ledgers);
-ENDS_WITH(struct flotilla_watch_options, ordered);
+ENDS_WITH(struct flotilla_watch_options, unordered);
 ENDS_WITH(struct flotilla_span_options, may_damage_ledgers);
 ENDS_WITH(struct flotilla_txn_options, scope);
 ENDS_WITH(struct flotilla_txn_scan_options, keys_only);
 ENDS_WITH(struct flotilla_add_options, give_back_if_exists);
 ENDS_WITH(struct flotilla_statement_options, cursor);
 ENDS_WITH(struct flotilla_hold_options, give_back_ignores_bounds);
-ENDS_WITH(struct flotilla_account_options, seal);
+ENDS_WITH(struct flotilla_account_options, forced);
 ENDS_WITH(struct flotilla_transfer_options, may_exceed);
 ENDS_WITH(struct flotilla_account_statement_options, with_transfers);
 ENDS_WITH(struct flotilla_period_options, with_pending);

@@ -763,8 +763,9 @@ struct flotilla_account_options {
      * which covers the call's own attempts. */
     const char *change_id;
     /* Only for an update, which then does what the next calls do, but under your id: */
-    uint64_t state; /* enum flotilla_account_state; 0: it stays */
-    uint64_t seal;  /* if true, it ends an import */
+    uint64_t state;  /* enum flotilla_account_state; 0: it stays */
+    uint64_t seal;   /* if true, it ends an import */
+    uint64_t forced; /* if true, that seal is also for an account beyond its floor or ceiling */
 };
 
 /* If the account exists with this currency, floor and ceiling, it is OK and `replayed`. */
@@ -774,7 +775,8 @@ enum flotilla_code flotilla_ledger_open(const struct flotilla_ledger *ledger, co
 enum flotilla_code flotilla_ledger_update(const struct flotilla_ledger *ledger, const char *id,
                                           const struct flotilla_account_options *options);
 /* These set the state to FROZEN, OPEN, OPEN and CLOSED. Only a seal ends an import, and it leaves
- * any other account as it is. The other three are declined while the account is importing. */
+ * any other account as it is. The other three are declined while the account is importing. A seal
+ * is declined if the account ends below its floor or above its ceiling. */
 enum flotilla_code flotilla_ledger_freeze(const struct flotilla_ledger *ledger, const char *id);
 enum flotilla_code flotilla_ledger_unfreeze(const struct flotilla_ledger *ledger, const char *id);
 enum flotilla_code flotilla_ledger_seal(const struct flotilla_ledger *ledger, const char *id);
@@ -1076,7 +1078,8 @@ struct flotilla_watch_options {
     uint32_t timeout_ms;  /* then it ends with DEADLINE; default: never */
     bool previous_values; /* events have them */
     uint64_t after;       /* what happened since this version; default: from now on */
-    uint64_t ordered; /* if true, all events come by version, then by key: in whole transactions */
+    uint64_t ordered;     /* has no effect, since it is the default */
+    uint64_t unordered;   /* if true, no key waits for another */
 };
 
 struct flotilla_event {
@@ -1091,9 +1094,9 @@ struct flotilla_event {
 /* Borrows an event. False: the watch ends with OK. */
 typedef bool flotilla_event_fn(void *ctx, const struct flotilla_event *event);
 
-/* Of each key every version comes once and in order, also over lost connections. Between keys there
- * is no order, unless the watch is `ordered`. A watch after the report's version misses nothing,
- * but may repeat events; an ordered one repeats only those of a transaction that had not ended.
+/* Every event comes once, also over lost connections: by version, then by key. If the watch is
+ * `unordered`, only each key's events are in order. A watch after the report's version misses
+ * nothing. It repeats the events of a transaction that had not ended, and if unordered maybe more.
  * COMPACTED: read the keys at FLOTILLA_AT_NOW, and watch after that version. Do the same when the
  * report's version is 0: a watch from now on has ended before it had learned when that was.
  * DENIED: a permission is missing, or the certificate or the login holds no more. */

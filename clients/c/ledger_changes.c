@@ -36,7 +36,8 @@ enum flotilla_code flotilla_ledger_open(const struct flotilla_ledger *ledger, co
     struct ledger_terms *terms = &request.change.terms;
     const struct slice code = library_text_slice(currency);
     const char *problem = read_change(options, &own, &request.change);
-    if (!problem && (own.state || own.seal)) problem = "only an update takes `state` and `seal`";
+    if (!problem && (own.state || own.seal || own.forced))
+        problem = "only an update takes `state`, `seal` and `forced`";
     request.change_id = library_text_slice(own.change_id);
     if (problem) return library_report_invalid(ledger->db, problem);
     /* What does not fit is left invalid, for the service to refuse. */
@@ -58,6 +59,7 @@ enum flotilla_code flotilla_ledger_update(const struct flotilla_ledger *ledger, 
     request.change_id = library_text_slice(own.change_id);
     request.change.terms.state = (enum ledger_state)own.state;
     request.change.seals = own.seal != 0;
+    request.change.forced = own.forced != 0;
     return problem ? library_report_invalid(ledger->db, problem) : change(ledger, request);
 }
 

@@ -42,8 +42,10 @@ static enum flotilla_code await_release(struct flotilla *db, struct flotilla_byt
     struct buf end = buf_from_slice(library_slice(key));
     buf_append_byte(&end, 0);
     const struct flotilla_interval interval = {key, library_bytes(slice_from_buf(&end))};
-    const struct flotilla_watch_options options = {
-        .size = sizeof(options), .timeout_ms = wait_ms, .after = db->reports.last.version};
+    const struct flotilla_watch_options options = {.size = sizeof(options),
+                                                   .timeout_ms = wait_ms,
+                                                   .after = db->reports.last.version,
+                                                   .unordered = true};
     code = flotilla_watch(db, &interval, &options, stop_at_deletion, NULL);
     buf_done(&end);
     return code == FLOTILLA_DEADLINE || code == FLOTILLA_COMPACTED ? FLOTILLA_OK : code;

@@ -108,7 +108,7 @@ static void on_lost(void *ctx, enum rpc_failover_verdict verdict, struct slice w
 static void watch_at_router(struct watch *watch) {
     const struct watch_client_events events = {
         .changed = on_event,
-        .changed_in_order = watch->options.ordered ? on_event_in_order : NULL,
+        .changed_in_order = watch->options.unordered ? NULL : on_event_in_order,
         .progress = on_progress,
         .over = on_over,
         .broken = on_broken,
@@ -165,7 +165,7 @@ static void watch_by_itself(struct watch *watch, struct router *router) {
     watch->own = router_watch_new(router, &watch->interval, 1, after_of(watch),
                                   watch->options.previous_values, &events, watch);
     router_watch_narrow(watch->own, SLICE_EMPTY);
-    if (watch->options.ordered) router_watch_set_ordered(watch->own, 0);
+    if (!watch->options.unordered) router_watch_set_ordered(watch->own, 0);
     on_wake_at(watch, 0);
     await_end(watch);
     router_watch_free(watch->own);

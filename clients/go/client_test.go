@@ -413,6 +413,19 @@ func TestAGiveBackIsDroppedWithItsKey(t *testing.T) {
 	equal(t, valueOf("spent"), "none")
 }
 
+func TestAWatchAfterTheVersionOfAnEventMissesNoOtherKey(t *testing.T) {
+	since := must(db.Put(ctx, "resumed/c", nil)).Version
+	must(db.Put(ctx, "resumed/b", nil))
+	must(db.Put(ctx, "resumed/a", nil))
+	for _, key := range []string{"resumed/b", "resumed/a"} {
+		watch := must(db.Watch(ctx, flotilla.Prefix("resumed/"), &flotilla.WatchOptions{Since: since}))
+		event := <-watch.Events()
+		equal(t, watch.Close(), nil)
+		equal(t, event.Key, key)
+		since = event.Version
+	}
+}
+
 func TestCloseEndsCallsAndWatches(t *testing.T) {
 	own := must(flotilla.New(cluster.Config))
 	watch := must(own.Watch(ctx, flotilla.Key("never"), nil))

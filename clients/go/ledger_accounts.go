@@ -89,9 +89,15 @@ func (l *Ledger) Unfreeze(ctx context.Context, id string) (Account, error) {
 	return l.setState(ctx, id, kv.AccountState_ACCOUNT_STATE_OPEN)
 }
 
-// Seal ends an account's import, for good. It leaves any other account as it is.
+// Seal ends an account's import, for good. It leaves any other account as it is. It is declined if
+// the account ends below its floor or above its ceiling.
 func (l *Ledger) Seal(ctx context.Context, id string) (Account, error) {
 	return l.update(ctx, &kv.UpdateAccountRequest{Id: id, Seal: true})
+}
+
+// SealForced is Seal, also for an account that ends below its floor or above its ceiling.
+func (l *Ledger) SealForced(ctx context.Context, id string) (Account, error) {
+	return l.update(ctx, &kv.UpdateAccountRequest{Id: id, Seal: true, Forced: true})
 }
 
 // CloseAccount closes it for good. That is declined while it has a balance or a held amount.

@@ -158,7 +158,7 @@ func (l *Lock) watch() {
 	since := l.Token
 	for {
 		// A watch since a version reports its errors only through Close.
-		watch, _ := c.watch(l.lost, Key(l.key), &WatchOptions{Since: since},
+		watch, _ := c.watch(l.lost, Key(l.key), &WatchOptions{Since: since, Unordered: true},
 			"flotilla-holds-lock", "1")
 		<-watch.Events() // until the key changes, or the watch ends
 		if err := watch.Close(); !errors.Is(err, ErrCompacted) {

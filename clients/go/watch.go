@@ -26,8 +26,10 @@ type Event struct {
 // WatchOptions say what a watch reports.
 type WatchOptions struct {
 	Since          Version // the changes after it; 0 is now
-	Ordered        bool    // the events of all keys by version
+	Ordered        bool    // has no effect: events come in commit order, unless Unordered is set
 	PreviousValues bool
+	// No key waits for another, and only the watch's Progress is a place to resume from.
+	Unordered bool
 }
 
 // A Watch delivers each change of each key, once and in order. It reconnects without limit.
@@ -66,7 +68,7 @@ func (c *Client) watch(ctx context.Context, span Span, options *WatchOptions,
 		done:     make(chan struct{}),
 		attempts: c.trying(inner, c.config.Timeout),
 		request: &kv.WatchRequest{
-			Ordered:        options.Ordered,
+			Ordered:        !options.Unordered,
 			PreviousValues: options.PreviousValues,
 			Intervals:      []*kv.Interval{{Start: []byte(span.Start), End: []byte(span.End)}},
 		},

@@ -25,8 +25,9 @@ static const struct config_option watch_option_table[] = {
     OPTION("limit", CONFIG_U64, limit, "0", "events", 0, UINT64_MAX,
            "exit after this many events; 0: no limit"),
     OPTION("previous", CONFIG_BOOL, previous, "false", "", 0, 0, "also print the previous value"),
-    OPTION("ordered", CONFIG_BOOL, ordered, "false", "", 0, 0,
-           "print the changes to all keys in commit order; --limit then finishes a transaction"),
+    OPTION("ordered", CONFIG_BOOL, ordered, "true", "", 0, 0,
+           "print whole transactions in commit order, also at --limit; with --no-ordered, no key "
+           "waits for another, but a line's version is no place to resume from"),
     OPTION(
         "broken-exit-code", CONFIG_U64, broken_exit_code, "1", "", 1, 125,
         "exit with this code if a restore or an unsafe recovery may have undone printed changes"),
@@ -38,15 +39,15 @@ static const struct config_table watch_table = {
     .synopsis =
         "Prints changes to the given keys, or to all keys, until it is interrupted. Each line has "
         "the version, put or delete, the key and the value, separated by tabs and escaped as by "
-        "`flotilla scan`. Every version of a key arrives once and in order, even across failures; "
-        "different keys are ordered only with --ordered. At the end, standard error says which "
-        "--after continues the watch without a gap. "
+        "`flotilla scan`. Every change arrives once and in commit order, even across failures. "
+        "The lines of a transaction share their version, and are printed together. So --after "
+        "with the last line's version continues the watch without a gap. "
         "Exit codes: 0 --limit was reached or it was interrupted, "
         "1 the changes since --after are no longer retained, 2 usage error, 3 --router could not "
         "be reached at the start, 5 permission denied.",
     .examples = "  flotilla watch issuer/MUNI-77/exposure\n"
                 "  flotilla watch --prefix issuer/ --previous --json\n"
-                "  flotilla watch --prefix account/ --ordered\n"
+                "  flotilla watch --prefix account/ --after 1\n"
                 "  flotilla watch --after 467139245670400000 --limit 10\n",
     TABLE_OPTIONS(watch_option_table),
     .operands = "[KEY...]",
@@ -60,6 +61,8 @@ struct watch {
     struct buf *bounds; /* two for each interval */
     struct router_interval *intervals;
     uint32_t count;
+    struct buf lines; /* of a transaction that is not known to be complete */
+    uint64_t lines_version;
     uint64_t events;
     uint64_t resume; /* all events up to this version are printed */
     bool done;       /* it prints nothing more */
@@ -100,22 +103,27 @@ static void append_line(const struct watch *watch, const struct range_event *eve
     kv_append_word(out, event->previous_value, hex);
 }
 
+static void print_lines(struct watch *watch) {
+    bool taken = kv_print_take(watch->session, &watch->lines);
+    uint64_t limit = watch->options->limit;
+    if (watch->options->ordered) watch->resume = watch->lines_version;
+    watch->has_failed_output = !taken;
+    watch->done = !taken || (limit > 0 && watch->events >= limit);
+    if (watch->done) kv_answered(watch->session);
+}
+
+/* Output that stopped within a transaction would end with a version that is not complete. */
 static void print_event(void *ctx, const struct range_event *event, bool may_be_last) {
     struct watch *watch = ctx;
-    struct buf out = {0};
     if (watch->done) return;
     if (watch->options->kv.json)
-        append_json(watch, event, &out);
+        append_json(watch, event, &watch->lines);
     else
-        append_line(watch, event, &out);
-    buf_append_byte(&out, '\n');
+        append_line(watch, event, &watch->lines);
+    buf_append_byte(&watch->lines, '\n');
+    watch->lines_version = event->version;
     watch->events++;
-    bool taken = kv_print_take(watch->session, &out);
-    uint64_t limit = watch->options->limit;
-    if (watch->options->ordered && may_be_last) watch->resume = event->version;
-    watch->has_failed_output = !taken;
-    watch->done = !taken || (may_be_last && limit > 0 && watch->events >= limit);
-    if (watch->done) kv_answered(watch->session);
+    if (may_be_last) print_lines(watch);
 }
 
 static void on_changed(void *ctx, const struct range_event *event) {
@@ -124,6 +132,7 @@ static void on_changed(void *ctx, const struct range_event *event) {
 
 static void on_progress(void *ctx, uint64_t version) {
     struct watch *watch = ctx;
+    if (watch->lines.len > 0 && version >= watch->lines_version) print_lines(watch);
     if (!watch->done) watch->resume = version;
 }
 
@@ -227,6 +236,7 @@ static int run(struct kv_session *session, void *target) {
     int exit_code = choose_intervals(&watch) ? follow(&watch) : CMD_USAGE;
     for (size_t i = 0; i < 2 * most; i++)
         buf_done(&watch.bounds[i]);
+    buf_done(&watch.lines);
     memory_free(watch.bounds);
     memory_free(watch.intervals);
     return exit_code;

@@ -1,5 +1,4 @@
 /* `flotilla ledger open`, `update`, `freeze`, `unfreeze`, `seal` and `close`. */
-#include "cmd/ledger/bounds.h"
 #include "cmd/ledger/group.h"
 #include "cmd/ledger/id_text.h"
 #include "cmd/ledger/print.h"
@@ -229,30 +228,13 @@ static int update_account(struct ledger_session *session, void *target) {
 
 /* ---- states ---- */
 
-/* A balance beyond a bound suggests that history is wrong or missing, which a seal makes final. */
-static int check_before_seal(struct ledger_session *session, struct slice id) {
-    const struct ledger_reply *found = ledger_ask_for_account(session, id);
-    if (found->result != LEDGER_DONE) return print_reply(session, found);
-    const struct ledger_account *account = found->accounts;
-    const txn_amount posted = ledger_posted(account->balances.available, account->balances.held);
-    if (account->terms.state != LEDGER_IMPORTING ||
-        !ledger_is_beyond_bound(&account->terms, posted))
-        return CMD_OK;
-    ledger_complain_of_bound(session, id, &account->terms, posted);
-    common_complain_text(session->command,
-                         "it is not sealed, since its history could then never be corrected. "
-                         "Import what is missing, or change the bound with `flotilla ledger "
-                         "update`; if both are right, add --force");
-    return CMD_FAILED;
-}
-
 static int set_state(struct ledger_session *session, const struct terms_options *options,
                      struct slice id) {
-    struct ledger_request request = {
-        .op = LEDGER_UPDATE_ACCOUNT, .id = id, .change.seals = options->seals};
+    struct ledger_request request = {.op = LEDGER_UPDATE_ACCOUNT,
+                                     .id = id,
+                                     .change = {.seals = options->seals, .forced = options->force}};
     if (!options->seals) request.change.terms.state = options->state;
-    const int checked = options->seals && !options->force ? check_before_seal(session, id) : CMD_OK;
-    return checked == CMD_OK ? change(session, options, request) : checked;
+    return change(session, options, request);
 }
 
 static void warn_of_untried(const struct ledger_session *session, size_t first) {

@@ -342,7 +342,9 @@ static void write_change(struct ledger_call *call, const struct ledger_terms *be
  * entry and the decision follow these rows. */
 static uint32_t own_rows(const struct ledger_call *call) {
     const struct ledger_change *change = &call->request->change;
-    return change->sets_ceiling || change->terms.state == LEDGER_CLOSED ? ROWS : DATA + 1;
+    const bool reads_amounts =
+        change->sets_ceiling || change->seals || change->terms.state == LEDGER_CLOSED;
+    return reads_amounts ? ROWS : DATA + 1;
 }
 
 static bool reads_entry(const struct ledger_call *call) {
@@ -357,6 +359,39 @@ static bool passes_imports(struct ledger_call *call, const struct ledger_terms *
            before->state != LEDGER_IMPORTING || ledger_call_may_seal(call, &rows[own_rows(call)]);
 }
 
+static void decline_seal(struct ledger_call *call, enum ledger_cause cause, const char *where) {
+    const struct slice id = call->request->id;
+    struct ledger_decision decision = ledger_decision_refusal(
+        call, LEDGER_DECLINED,
+        "account %.*s ends %s, and a seal would make that history final. Import what is missing, "
+        "or update the bound; if both are right, seal it with `forced` (--force in the shell), "
+        "under a new change id if you gave one",
+        LEDGER_TEXT(id), where);
+    decision.decline = (struct ledger_decline){cause, id};
+    change_nothing(call, decision);
+}
+
+/* A balance beyond a bound suggests that history is wrong or missing. An importing account has
+ * nothing held, and each import changes its terms, so their guard covers the amount too. False: the
+ * call has gone on otherwise. */
+static bool passes_bounds(struct ledger_call *call, const struct ledger_terms *before,
+                          const struct range_row *rows) {
+    const struct run *run = call->state;
+    const struct ledger_change *change = &call->request->change;
+    const struct ledger_bound floor = run->terms.floor, ceiling = run->terms.ceiling;
+    txn_amount balance;
+    if (!change->seals || change->forced || before->state != LEDGER_IMPORTING) return true;
+    if (!ledger_call_take_counter(call, &rows[AVAILABLE], call->request->id, &balance))
+        return false;
+    if (floor.is_set && balance < floor.amount)
+        decline_seal(call, LEDGER_CAUSE_INSUFFICIENT_FUNDS, "below its floor");
+    else if (ceiling.is_set && balance > ceiling.amount)
+        decline_seal(call, LEDGER_CAUSE_OVER_CEILING, "above its ceiling");
+    else
+        return true;
+    return false;
+}
+
 static void judge_change(struct ledger_call *call, const struct ledger_terms *before,
                          const struct range_row *rows) {
     struct run *run = call->state;
@@ -369,7 +404,7 @@ static void judge_change(struct ledger_call *call, const struct ledger_terms *be
         decline(call, LEDGER_CAUSE_IMPORTING);
     else if (!ledger_validate_bounds(&run->terms, &error))
         change_nothing(call, ledger_decision_refusal(call, LEDGER_INVALID, "%s", buf_text(&error)));
-    else
+    else if (passes_bounds(call, before, rows))
         write_change(call, before, rows);
     buf_done(&error);
 }

@@ -234,6 +234,7 @@ static bool validate_change(const struct ledger_request *request, struct buf *er
         return false;
     if (request->op == LEDGER_UPDATE_ACCOUNT && change->terms.state == LEDGER_IMPORTING)
         return REJECT(error, "an account can be importing only from its opening on");
+    if (change->forced && !change->seals) return REJECT(error, "only a seal can be forced");
     if (change->seals && change->terms.state != 0)
         return REJECT(error, "seal the account first, and then change its state");
     return validate_data(change->data, error) && ledger_validate_bounds(&change->terms, error);

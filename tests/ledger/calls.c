@@ -205,6 +205,8 @@ static bool take_flag(struct rig_call *sent, const char *name) {
         sent->request.with_transfers = true;
     else if (is(name, "dry-run"))
         sent->request.dry_run = true;
+    else if (is(name, "force"))
+        sent->request.change.forced = true;
     else if (is(name, "write-lost"))
         sent->loss = RIG_LOSES_WRITE;
     else if (is(name, "answer-lost"))

@@ -17,6 +17,8 @@ FREE_DEFAULTS = re.compile(
     r"|admin rules set --replicas"
     # 0 lets the command choose: one range, and a limit that suits the length of the demo.
     r"|placement --initial-ranges|demo --limit"
+    # Without an order, a watch after the version of a printed line missed changes.
+    r"|watch --ordered"
     # The safeguards are always on.
     r"|placement --safeguards")
 # From this release on, no new option may take over a key of shared configuration.

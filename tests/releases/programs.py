@@ -28,6 +28,9 @@ UPGRADE_STEPS = {
                                      '"py-write"': '"py-write", fingerprint="n"'},
     "3931f12e/programs/results.mjs": {'{ key: "n" }': '{ steps: [add("n", 1)] }',
                                       '"js-write"': '"js-write", fingerprint: "n"'},
+    # The account ends below its floor.
+    "301efeee/programs/results.py": {'seal("a")': 'seal("a", forced=True)'},
+    "301efeee/programs/results.mjs": {'seal("a")': 'seal("a", { forced: true })'},
 }
 
 

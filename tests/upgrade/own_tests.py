@@ -71,6 +71,8 @@ EXCUSES: list[Excuse] = [
     Excuse("tests/cluster/clients/go_client_test.py",
            ("test_its_tests_and_examples_pass_without_a_race", "TestOutcomesAreKept"), BARE_ANCHOR),
     Excuse("tests/cluster/commands/manual_test.py", ("test_pages_in_python",), BARE_ANCHOR),
+    Excuse("tests/cluster/clients/ledger_fields_test.py",
+           ("test_the_calls_use_all_that_a_request_can_have",), "a seal has gained `forced`"),
     Excuse("tests/cluster/clients/agreement_test.py", ("test_guards_operations_and_bulk_work",),
            "it deletes up to the last key without consent, and guards one key with an empty end"),
     Excuse("tests/cluster/commands/import_tables_test.py",

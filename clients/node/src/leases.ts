@@ -168,7 +168,8 @@ async function awaitRelease(session: Session, wish: Wish, waitMs: number): Promi
   const { key, signal } = wish;
   const holder = await holderOf(session, wish);
   if (!holder.found) return;
-  const events = await Watch.begin(session, only(key), { after: BigInt(holder.asOf), signal });
+  const events = await Watch.begin(
+    session, only(key), { after: BigInt(holder.asOf), ordered: false, signal });
   const timer = setTimeout(() => events.close(), timerMs(waitMs));
   try {
     for await (const event of events) if (event.deleted) return;
@@ -215,7 +216,8 @@ async function runHolding<T>(
 ): Promise<T> {
   const { key, signal } = wish;
   const watchKey = (after: bigint): Promise<Watch> =>
-    Watch.begin(session, only(key), { after }, signal, { "flotilla-holds-lock": "1" });
+    Watch.begin(session, only(key), { after, ordered: false }, signal,
+      { "flotilla-holds-lock": "1" });
   let events = await watchKey(token);
   let lost = false;
   const lose = (): boolean => (lost = true);

@@ -16,7 +16,10 @@ const SILENCE_MS = 18_000;
 export interface WatchOptions {
   /** The changes after this version; by default, from now on. */
   after?: bigint;
-  /** Sorts the events of all keys by version. */
+  /**
+   * By default, events come in commit order. With `false`, no key waits for another, and only the
+   * watch's `progress` is a place to resume from.
+   */
   ordered?: boolean;
   /** Events have `previousValue`. */
   previousValues?: boolean;
@@ -55,7 +58,7 @@ export class Watch implements AsyncIterable<Event> {
     headers: Record<string, string> = {},
   ): Promise<Watch> {
     checkOptions(options, "after", "ordered", "previousValues", "signal");
-    const { after = 0n, ordered, previousValues, signal } = options;
+    const { after = 0n, ordered = true, previousValues, signal } = options;
     const request = { intervals: [toSpan(span)], ordered, previousValues };
     const watch = new Watch(session, request, BigInt(toVersion(after)), headers);
     const attempts = session.reading({ signal: whileBeginning });

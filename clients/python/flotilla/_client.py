@@ -195,9 +195,10 @@ class AsyncClient:
         return await journals.balance(self._session, key, at, allow_inexact, timeout)
 
     def watch(self, prefix: Data | None = None, *, start: Data | None = None,
-              end: Data | None = None, after: int = 0, ordered: bool = False,
+              end: Data | None = None, after: int = 0, ordered: bool = True,
               previous_values: bool = False) -> AsyncWatch:
-        """The changes from now on, or `after` a version. `ordered` sorts all keys by version."""
+        """The changes from now on, or `after` a version, in commit order. With `ordered=False`, no
+        key waits for another, and only the watch's `progress` is a place to resume from."""
         first, last = to_span(prefix, start, end)
         return AsyncWatch(self._session, kv.WatchRequest(
             intervals=[kv.Interval(start=first, end=last)], after=to_version(after),

@@ -103,10 +103,11 @@ class AsyncLedger:
         """Makes the account's state "open", so that it can pay again."""
         return await self._update(id, timeout, change_id, state=pb.ACCOUNT_STATE_OPEN)
 
-    async def seal(self, id: str, *, change_id: str | None = None,
+    async def seal(self, id: str, *, forced: bool = False, change_id: str | None = None,
                    timeout: float | None = None) -> AccountChange:
-        """Ends an account's import for good. It leaves any other account as it is."""
-        return await self._update(id, timeout, change_id, seal=True)
+        """Ends an account's import for good. It leaves any other account as it is. Raises
+        Declined if the account ends below its floor or above its ceiling, unless it is `forced`."""
+        return await self._update(id, timeout, change_id, seal=True, forced=to_flag(forced))
 
     async def close_account(self, id: str, *, change_id: str | None = None,
                             timeout: float | None = None) -> AccountChange:

@@ -183,7 +183,8 @@ int import_open_accounts(struct import_job *job) {
 
 static bool ask_to_seal(const struct round *round, const struct import_account *account,
                         struct ledger_request *ret_request) {
-    *ret_request = (struct ledger_request){.op = LEDGER_UPDATE_ACCOUNT, .change.seals = true};
+    *ret_request = (struct ledger_request){
+        .op = LEDGER_UPDATE_ACCOUNT, .change = {.seals = true, .forced = round->job->forces_seal}};
     return account->terms.state == LEDGER_IMPORTING;
 }
 
@@ -217,7 +218,8 @@ static int find_unsealed(struct import_job *job) {
     return exit_code;
 }
 
-int import_seal_accounts(struct import_job *job) {
+int import_seal_accounts(struct import_job *job, bool forced) {
+    job->forces_seal = forced;
     const int exit_code = run_round(&(struct round){job, "sealed", ask_to_seal, take_seal});
     return exit_code == CMD_OK ? find_unsealed(job) : exit_code;
 }

@@ -329,7 +329,7 @@ static int write_all(const struct options *options, struct import_job *job) {
         exit_code = import_confirm_closings(job);
         if (exit_code == CMD_FAILED) return exit_code; /* a repeat would not help */
     }
-    if (exit_code == CMD_OK && options->seal) exit_code = import_seal_accounts(job);
+    if (exit_code == CMD_OK && options->seal) exit_code = import_seal_accounts(job, options->force);
     if (exit_code == CMD_OK) return CMD_OK;
     common_complain_text(job->session->command,
                          "stopped after at least %" PRIu64 " of %" PRIu64

@@ -101,6 +101,7 @@ struct import_job {
     uint64_t stopped_load; /* the version of the marker that a load has left; 0: there is none */
     uint64_t as_of;        /* the cluster's time at the last look at the marker */
     bool is_overtaken;     /* another command may have opened accounts since their look-up */
+    bool forces_seal;      /* also of accounts that end beyond a bound */
 
     uint64_t refused, empty_rows, transfer_count, new_count, written, opened, sealed;
     uint64_t refused_as_live;  /* those of `refused` whose account is not importing */
@@ -154,16 +155,16 @@ struct import_origin import_job_origin(const struct import_job *job, uint64_t li
 
 /* ---- the steps ---- */
 
-int import_survey(struct import_job *job);          /* survey.c */
-int import_find_accounts(struct import_job *job);   /* load.c */
-int import_read_movements(struct import_job *job);  /* movements.c */
-int import_make_transfers(struct import_job *job);  /* transfers.c */
-int import_check_balances(struct import_job *job);  /* transfers.c */
-int import_judge_transfers(struct import_job *job); /* load.c */
-int import_check_openings(struct import_job *job);  /* summaries.c */
-int import_book_transfers(struct import_job *job);  /* load.c */
-int import_seal_accounts(struct import_job *job);   /* accounts.c */
-void import_forget_load(struct import_job *job);    /* load.c */
+int import_survey(struct import_job *job);                     /* survey.c */
+int import_find_accounts(struct import_job *job);              /* load.c */
+int import_read_movements(struct import_job *job);             /* movements.c */
+int import_make_transfers(struct import_job *job);             /* transfers.c */
+int import_check_balances(struct import_job *job);             /* transfers.c */
+int import_judge_transfers(struct import_job *job);            /* load.c */
+int import_check_openings(struct import_job *job);             /* summaries.c */
+int import_book_transfers(struct import_job *job);             /* load.c */
+int import_seal_accounts(struct import_job *job, bool forced); /* accounts.c */
+void import_forget_load(struct import_job *job);               /* load.c */
 
 /* ---- accounts.c and batches.c, for load.c ---- */
 

@@ -174,13 +174,17 @@ static void submit(struct ledger_client *client, const struct ledger_request *re
     struct ledger_request sent = *request;
     const bool drops_id =
         takes_change_id(request) && (request->change_id.len == 0 || request->may_drop_change_id);
-    if (drops_id) sent.change_id = SLICE_EMPTY;
+    if (drops_id) {
+        sent.change_id = SLICE_EMPTY;
+        sent.change.forced = false; /* a server that lacks the field seals any account */
+    }
     ProtobufCMessage *message = ledger_request_to_proto(arena, &sent, is_batch);
     if (drops_id || is_batch) {
         buf_assign(&call->fallback, pack(arena, message, &call->problem));
         buf_clear(&call->problem); /* the full request has it too */
     }
     if (drops_id) {
+        sent.change.forced = request->change.forced;
         sent.change_id =
             request->change_id.len > 0 ? request->change_id : ledger_random_change_id(arena);
         message = ledger_request_to_proto(arena, &sent, is_batch);

@@ -73,6 +73,7 @@ static ProtobufCMessage *write_update(struct writer *writer, const struct ledger
     update->id = write_text(writer, from->id);
     update->state = (Flotilla__V1__AccountState)change->terms.state;
     update->seal = change->seals;
+    update->forced = change->forced;
     if (change->sets_floor) update->floor = write_bound(writer, change->terms.floor);
     if (change->sets_ceiling) update->ceiling = write_bound(writer, change->terms.ceiling);
     if (change->sets_data) {

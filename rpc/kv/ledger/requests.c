@@ -112,6 +112,7 @@ static bool read_update(const Flotilla__V1__UpdateAccountRequest *from,
     request->change_id = slice_from_text(from->change_id);
     change->terms.state = (enum ledger_state)from->state;
     change->seals = from->seal;
+    change->forced = from->forced;
     change->sets_floor = from->floor[0] != 0;
     change->sets_ceiling = from->ceiling[0] != 0;
     change->sets_data = from->new_data_case == FLOTILLA__V1__UPDATE_ACCOUNT_REQUEST__NEW_DATA_DATA;

@@ -361,10 +361,8 @@ static bool until_second_end(void *ctx, const struct flotilla_event *event) {
 
 Test(calls, an_ordered_watch_tells_whole_transactions_and_repeats_none) {
     const struct flotilla_interval interval = {.start = T("ordered/"), .prefix = true};
-    struct flotilla_watch_options options = {.size = sizeof(options),
-                                             .timeout_ms = 30000,
-                                             .after = put("ordered/c", "0"),
-                                             .ordered = true};
+    struct flotilla_watch_options options = {
+        .size = sizeof(options), .timeout_ms = 30000, .after = put("ordered/c", "0")};
     put("ordered/c", "1");
     struct flotilla_command *command = flotilla_command_new();
     flotilla_command_put(command, T("ordered/b"), T("3"));

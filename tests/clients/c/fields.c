@@ -284,12 +284,15 @@ static enum flotilla_code call(const char *name) {
         .after = 11, .until = 12, .with_pending = true};
     const struct flotilla_account_options named = {
         .size = sizeof(named), .change_id = "mine", .state = FLOTILLA_ACCOUNT_FROZEN};
+    const struct flotilla_account_options forced = {
+        .size = sizeof(forced), .change_id = "mine", .seal = true, .forced = true};
     if (is(name, "open") || is(name, "update")) return set_terms(is(name, "open"));
     if (is(name, "freeze")) return flotilla_ledger_freeze(&shop, "ada");
     if (is(name, "named_freeze")) return flotilla_ledger_update(&shop, "ada", &named);
     if (is(name, "changes")) return flotilla_ledger_changes(&shop, "ada", show_change, NULL);
     if (is(name, "unfreeze")) return flotilla_ledger_unfreeze(&shop, "ada");
     if (is(name, "close")) return flotilla_ledger_close_account(&shop, "ada");
+    if (is(name, "forced_seal")) return flotilla_ledger_update(&shop, "ada", &forced);
     if (is(name, "seal")) return flotilla_ledger_seal(&shop, "ada");
     if (is(name, "account")) return get_account();
     if (is(name, "accounts")) return flotilla_ledger_accounts(&shop, "a", show_account, NULL);

@@ -158,9 +158,9 @@ withClient("a watch continues a scan and another watch", async (db, key) => {
   await db.write([put(`${key}a`, "1"), put(`${key}b`, "2")]);
   await db.delete(`${key}a`);
   const seen = [];
-  const first = await db.watch(key, { after: scan.version, ordered: true });
+  const first = await db.watch(key, { after: scan.version });
   for await (const event of first) if (seen.push(event.text) === 1) break;
-  for await (const event of await db.watch(key, { after: first.progress, ordered: true })) {
+  for await (const event of await db.watch(key, { after: first.progress })) {
     if (event.deleted) break;
     seen.push(event.text);
   }

@@ -20,6 +20,7 @@ const calls = {
   changes: () => shop.changes("ada", page),
   unfreeze: () => shop.unfreeze("ada"),
   close: () => shop.closeAccount("ada"),
+  forced_seal: () => shop.seal("ada", { forced: true, changeId: "mine" }),
   seal: () => shop.seal("ada"),
   account: () => shop.account("ada", { at: 11n, ...any }),
   accounts: () => shop.accounts("a", { ...page, ...any }),

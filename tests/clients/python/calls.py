@@ -93,6 +93,16 @@ class Blocking(unittest.TestCase):
             self.assertEqual([(event.text, event.deleted) for event in itertools.islice(events, 3)],
                              [("1", False), ("2", False), ("", True)])
 
+    def test_a_watch_after_the_version_of_an_event_misses_no_other_key(self):
+        after = self.db.put(self.key + "c", "0").version
+        self.db.put(self.key + "b", "1")
+        self.db.put(self.key + "a", "2")
+        for expected in "1", "2":
+            with self.db.watch(self.key, after=after) as events:
+                event = next(events)
+            self.assertEqual(event.text, expected)
+            after = event.version
+
     def test_threads_get_the_value_of_their_committed_run(self):
         def step(txn):
             number = txn.get(self.key).number + 1

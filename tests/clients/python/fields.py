@@ -22,6 +22,7 @@ CALLS = {
     "changes": lambda: shop.changes("ada", **PAGE),
     "unfreeze": lambda: shop.unfreeze("ada"),
     "close": lambda: shop.close_account("ada"),
+    "forced_seal": lambda: shop.seal("ada", forced=True, change_id="mine"),
     "seal": lambda: shop.seal("ada"),
     "account": lambda: shop.account("ada", 11, **ANY),
     "accounts": lambda: shop.accounts("a", **PAGE, **ANY),

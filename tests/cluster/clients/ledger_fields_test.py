@@ -79,13 +79,14 @@ LATER_CALLS = {
     "past_pending": ("ListPending", "account: 'ada' at: 11"),
     "choose": ("Transfer", f"transfer {{ {CHOSEN} }}"),
     "force": ("Transfer", f"transfer {{ {ORDER} forced: true }}"),
+    "forced_seal": ("UpdateAccount", "id: 'ada' seal: true forced: true change_id: 'mine'"),
     "flagged_post": ("Transfer", f"transfer {{ {FLAGGED} }}"),
     "flagged_batch": ("TransferBatch", f"transfers {{ {FLAGGED} }} with_unknown: true"),
 }
 CALLS = {**PLAIN_CALLS, **LATER_CALLS}
 # The number of the last field in 0.5.0, of the requests' messages that have gained fields.
 OLD_FIELDS = {"AccountStatementRequest": 8, "ListAccountsRequest": 4, "ListPendingRequest": 4,
-              "TransferBatchRequest": 2, "NewTransfer": 9, "Leg": 4}
+              "TransferBatchRequest": 2, "NewTransfer": 9, "Leg": 4, "UpdateAccountRequest": 8}
 # Of the types that travel both ways.
 ONLY_IN_ANSWERS = {"Leg.currency", "Leg.reversed", "TransferKind.VOID", "TransferKind.EXPIRY",
                    "TransferKind.OPENING"}

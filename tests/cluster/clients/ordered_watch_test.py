@@ -77,16 +77,22 @@ class OrderedWatch(unittest.TestCase):
         last = written[-1][0]
         self.assertEqual(self.read_until(responses, last), (written, {last}))
 
-        code, out, error = run(["watch", "--prefix", "k", "--ordered", "--after", start, "--json",
+        code, out, error = run(["watch", "--prefix", "k", "--after", start, "--json",
                                 "--limit", len(small) - 1, "--router", self.cluster.router_address])
         self.assertEqual(code, 0, error)
         told = [json.loads(line) for line in out.splitlines()]
         self.assertEqual([(int(event["version"]), event["key"].encode()) for event in told], small)
         self.assertTrue(error.endswith(f"--after {small[-1][0]}\n"), error)
 
+        # The version of the last line continues it.
+        _, out, _ = run(["watch", "--prefix", "k", "--after", told[-1]["version"], "--json",
+                         "--limit", 1, "--router", self.cluster.router_address])
+        self.assertEqual([json.loads(line)["key"].encode() for line in out.splitlines()],
+                         [key for _, key in written[len(small):]])
+
         # Without an order, the place to go on lies before every event that was not printed.
         _, out, error = run(["watch", "--prefix", "k", "--after", start, "--json", "--limit", 20,
-                             "--router", self.cluster.router_address])
+                             "--no-ordered", "--router", self.cluster.router_address])
         told = [json.loads(line) for line in out.splitlines()]
         missing = set(small) - {(int(event["version"]), event["key"].encode()) for event in told}
         self.assertIn(int(error.split()[-1]), range(start, min(missing)[0]))

@@ -232,6 +232,8 @@ class Served(Case):
         for change in self.shop.freeze, self.shop.unfreeze, self.shop.close_account:
             self.assertEqual(self.decline(change, "old"), ("importing", "old"))
         self.assertEqual(self.shop.seal("old").state, "open")
+        self.assertEqual(self.decline(self.shop.seal, "older"), ("insufficient_funds", "older"))
+        self.assertEqual(self.shop.seal("older", forced=True).state, "open")
         self.shop.freeze("old")
         self.assertEqual(self.shop.seal("old").state, "frozen")
         self.assertEqual([(each.time, each.imported) for each in self.shop.statement("old")],

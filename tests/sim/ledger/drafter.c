@@ -110,9 +110,9 @@ void drafter_import(struct drafter *drafter) {
 }
 
 void drafter_seal_one(struct drafter *drafter) {
-    drafter->calls[0] =
-        (struct ledger_request){LEDGER_UPDATE_ACCOUNT, .id = drafter->accounts[ACCOUNTS - 1],
-                                .change.seals = true, .change_id = new_name(drafter)};
+    drafter->calls[0] = (struct ledger_request){
+        LEDGER_UPDATE_ACCOUNT, .id = drafter->accounts[ACCOUNTS - 1],
+        .change = {.seals = true, .forced = true}, .change_id = new_name(drafter)};
     drafter->count = 1;
     drafter->answered = 0;
     call_soon(drafter, SIM_SECOND_US / 4);

@@ -98,7 +98,7 @@ static void set_state(struct books *books, uint32_t account, enum ledger_state s
 void books_seal_some_account(struct books *books) {
     const uint32_t account = draw(books, BOOKS_FIRST_IMPORTED, BOOKS_FIRST_GUEST);
     struct books_call call = account_call(books, LEDGER_UPDATE_ACCOUNT, account);
-    call.request.change.seals = true;
+    call.request.change.seals = call.request.change.forced = true;
     books_begin(books, &call);
 }
 

@@ -184,10 +184,15 @@ export class Ledger {
     return this.change(id, { state: "ACCOUNT_STATE_OPEN" }, options);
   }
 
-  /** Ends an account's import, for good. It leaves any other account as it is. */
-  async seal(id: string, options: ChangeOptions = {}): Promise<Done<Account>> {
-    checkOptions(options, ...STATE_OPTIONS);
-    return this.change(id, { seal: true }, options);
+  /**
+   * Ends an account's import, for good. It leaves any other account as it is. It is declined if the
+   * account ends below its floor or above its ceiling, unless it is `forced`.
+   */
+  async seal(
+    id: string, options: ChangeOptions & { forced?: boolean } = {},
+  ): Promise<Done<Account>> {
+    checkOptions(options, "forced", ...STATE_OPTIONS);
+    return this.change(id, { seal: true, ...options.forced && { forced: true } }, options);
   }
 
   /** Closes it for good. That is declined while it has a balance or a held amount. */

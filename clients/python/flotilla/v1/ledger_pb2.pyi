@@ -590,11 +590,12 @@ class TrialBalanceResponse(_message.Message):
     def __init__(self, totals: _Optional[_Iterable[_Union[LedgerTotal, _Mapping]]] = ..., cursor: _Optional[str] = ..., at: _Optional[int] = ..., exact: bool = ...) -> None: ...
 
 class UpdateAccountRequest(_message.Message):
-    __slots__ = ["ceiling", "change_id", "data", "floor", "id", "ledger", "seal", "state"]
+    __slots__ = ["ceiling", "change_id", "data", "floor", "forced", "id", "ledger", "seal", "state"]
     CEILING_FIELD_NUMBER: _ClassVar[int]
     CHANGE_ID_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     FLOOR_FIELD_NUMBER: _ClassVar[int]
+    FORCED_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     LEDGER_FIELD_NUMBER: _ClassVar[int]
     SEAL_FIELD_NUMBER: _ClassVar[int]
@@ -603,11 +604,12 @@ class UpdateAccountRequest(_message.Message):
     change_id: str
     data: bytes
     floor: str
+    forced: bool
     id: str
     ledger: str
     seal: bool
     state: AccountState
-    def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ..., state: _Optional[_Union[AccountState, str]] = ..., floor: _Optional[str] = ..., ceiling: _Optional[str] = ..., data: _Optional[bytes] = ..., seal: bool = ..., change_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ..., state: _Optional[_Union[AccountState, str]] = ..., floor: _Optional[str] = ..., ceiling: _Optional[str] = ..., data: _Optional[bytes] = ..., seal: bool = ..., change_id: _Optional[str] = ..., forced: bool = ...) -> None: ...
 
 class LedgerResult(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

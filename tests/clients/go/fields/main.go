@@ -49,6 +49,8 @@ func call(name string) (any, error) {
 		return shop.Unfreeze(ctx, "ada")
 	case "close":
 		return shop.CloseAccount(ctx, "ada")
+	case "forced_seal":
+		return named.SealForced(ctx, "ada")
 	case "seal":
 		return shop.Seal(ctx, "ada")
 	case "account":
