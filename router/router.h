@@ -152,6 +152,9 @@ uint64_t router_once_checksum(const struct txn_op *ops, uint32_t count);
 struct router_once_reply {
     struct slice result, label;
     bool steps_differed; /* the outcome's index and numbers are of other steps */
+    /* Replayed to an attempt with a scope: if its caller has submitted that attempt before, and has
+     * heard no outcome, then it is the run that has decided. */
+    bool may_be_own;
 };
 
 #define ROUTER_ONCE_HOLDS_TAKE_NO_SCOPE \
@@ -226,7 +229,6 @@ struct router_request {
     const struct router_hold_ends *hold_ends;
     /* WRITE: nobody else knows its request id, which only lets this router send it again. */
     bool has_private_id;
-    bool is_in_doubt; /* WRITE: the same command was submitted before, and its outcome is unknown */
     /* WRITE with a private id; not 0: its first attempt shares a group with the writes of this
      * sequence that come before the next flush, in their order. There the escrow adds of
      * `exact_ops`, a bit for each operation, lock their keys and count on the earlier writes. The

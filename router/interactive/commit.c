@@ -127,6 +127,15 @@ static void end_under_key(struct router_txn *txn, const struct router_reply *rep
     buf_done(&text);
 }
 
+/* A commit that was sent again may have found its own record (router/once/scoped.c, rule 5). */
+static void end_after_doubt_under_key(struct router_txn *txn, const struct router_reply *reply) {
+    struct txn_outcome outcome = *reply->outcome;
+    struct router_reply own = *reply;
+    if (reply->once && reply->once->may_be_own) outcome.replayed = outcome.other_attempt = false;
+    own.outcome = &outcome;
+    end_under_key(txn, &own);
+}
+
 /* The router releases the keys that were written. A renewal that comes behind that would lock them
  * again, so a transaction that is old enough for one releases them once more. */
 static bool is_all_released(const struct router_txn *txn, const struct router_reply *reply) {
@@ -153,7 +162,9 @@ static void on_commit(void *ctx, const struct router_reply *reply) {
     }
     txn->outcome.met_standby = reply->reason == REASON_STANDBY;
     if (is_all_released(txn, reply)) router_lock_set_clear(&txn->locks);
-    if (code == ROUTER_OK && router_txn_has_key(txn))
+    if (code == ROUTER_OK && router_txn_has_key(txn) && txn->outcome.state == ROUTER_TXN_UNKNOWN)
+        end_after_doubt_under_key(txn, reply);
+    else if (code == ROUTER_OK && router_txn_has_key(txn))
         end_under_key(txn, reply);
     else if (code == ROUTER_OK)
         end_decided(txn, reply);
@@ -239,7 +250,6 @@ static void send_commit(struct router_txn *txn) {
         .command = &txn->command,
         .once = router_txn_has_key(txn) ? &txn->once : NULL,
         .hold_ends = router_txn_hold_end_count(txn) > 0 ? &txn->hold_ends->list : NULL,
-        .is_in_doubt = again,
         .claim_age = names_locks && !again ? txn->options.age : 0};
     router_txn_submit(txn, request, on_commit);
 }

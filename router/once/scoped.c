@@ -8,7 +8,8 @@
  * 4. An attempt of a transaction is such a run too. Its conflict leaves a provisional record
  *    (txn/attempt.h), which tells of no run, and which only another attempt can replace.
  * 5. An attempt that was sent twice, and finds a record with its own writes and its own nonce that
- *    is newer than its snapshot, is the first run.
+ *    is newer than its snapshot, is the first run. Only its caller knows whether that has sent it
+ *    twice, so the caller is told of such a record.
  *
  *   [a user's: fence ─ was there ─▶ read nameless] ─▶ write ─ done, refused ──────▶ answer
  *                                        │              └─ id reused ─▶ read own ─▶ replay
@@ -56,7 +57,7 @@ struct run {
     uint64_t deadline_us;
     struct account *account;
     enum txn_priority priority;
-    bool is_admitted, narrowed, is_in_doubt;
+    bool is_admitted, narrowed;
     uint64_t claim_age;
 
     bool is_look_up, is_attempt;
@@ -225,18 +226,26 @@ static void on_first_record(struct run *run, const struct txn_request_record *re
 /* ---- the write ---- */
 
 /* Rule 5. A record with the same fingerprint has this attempt's nonce too. */
-static bool has_found_itself(const struct run *run, const struct router_reply *reply) {
-    const struct txn_outcome *outcome = reply->outcome;
+static bool may_be_own(const struct run *run, const struct txn_outcome *outcome) {
     if (run->fingerprint.nonce == 0 || !outcome->replayed || outcome->other_attempt) return false;
-    if (outcome->result == TXN_DONE && outcome->commit_ts <= run->snapshot) return false;
-    return reply->was_in_doubt || run->is_in_doubt;
+    if (outcome->result == TXN_DONE) return outcome->commit_ts > run->snapshot;
+    return outcome->result != TXN_REFUSED_REQUEST_ID_REUSED;
+}
+
+static void answer_with_own_nonce(struct run *run, const struct router_reply *reply) {
+    struct txn_outcome outcome = *reply->outcome;
+    outcome.replayed = outcome.other_attempt = !reply->was_in_doubt;
+    const struct router_once_reply told = {.may_be_own = outcome.replayed};
+    finish(run, &(struct router_reply){.code = ROUTER_OK, .outcome = &outcome, .once = &told});
 }
 
 /* The range replays to an attempt without comparing digests. */
 static void on_written(struct run *run, const struct router_reply *reply) {
-    struct txn_outcome outcome = *reply->outcome;
-    if (has_found_itself(run, reply)) outcome.replayed = false;
-    if (outcome.result == TXN_REFUSED_REQUEST_ID_REUSED || (run->is_attempt && outcome.replayed))
+    const struct txn_outcome outcome = *reply->outcome;
+    if (may_be_own(run, &outcome))
+        answer_with_own_nonce(run, reply);
+    else if (outcome.result == TXN_REFUSED_REQUEST_ID_REUSED ||
+             (run->is_attempt && outcome.replayed))
         read_record(run, &run->own_id, on_first_record);
     else
         answer(run, &outcome, false);
@@ -361,7 +370,6 @@ static struct run *run_new(struct router *router, const struct router_request *r
     const uint64_t snapshot = request->command->guards[0].version;
     run->snapshot = snapshot == UINT64_MAX ? 0 : snapshot;
     run->claim_age = request->claim_age;
-    run->is_in_doubt = request->is_in_doubt;
     return run;
 }
 

@@ -303,10 +303,11 @@ static void read_outcome(struct arena *arena, const Flotilla__V1__WriteResponse 
     if (outcome->result == TXN_REFUSED_MISMATCH) reply->text = slice_from_text(write->text);
     reply->released = write->released;
     reply->hold_key = rpc_slice_from_bytes(write->hold_key);
-    if (write->result.len == 0 && !write->steps_differed) return;
+    if (write->result.len == 0 && !write->steps_differed && !write->may_be_own) return;
     struct router_once_reply *once = arena_alloc(arena, sizeof(*once));
     *once = (struct router_once_reply){.result = rpc_slice_from_bytes(write->result),
-                                       .steps_differed = write->steps_differed};
+                                       .steps_differed = write->steps_differed,
+                                       .may_be_own = write->may_be_own};
     reply->once = once;
 }
 

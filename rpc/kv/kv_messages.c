@@ -624,6 +624,7 @@ void kv_reply_to_proto(struct arena *arena, kv_request_case request_case,
         if (!reply->once) break;
         ret_reply->write->result = rpc_bytes_from_slice(reply->once->result);
         ret_reply->write->steps_differed = reply->once->steps_differed;
+        ret_reply->write->may_be_own = reply->once->may_be_own;
         break;
     default:
         ASSERT(!"a request that was never accepted");

@@ -453,14 +453,25 @@ static enum flotilla_code add_both(struct flotilla_txn *txn, void *ctx) {
     return code == FLOTILLA_OK ? flotilla_txn_add_with(txn, word(1), words[2], &payment->to) : code;
 }
 
-static enum flotilla_code pay_in_txn(struct flotilla_command *command) {
+static enum flotilla_code run_payment(struct flotilla_bytes scope) {
     struct payment payment = payment_of_words();
     const struct flotilla_txn_options options = {.size = sizeof(options),
                                                  .timeout_ms = timeout_ms,
                                                  .step_timeout_ms = timeout_ms / 4,
                                                  .idempotency_key = word(3),
-                                                 .fingerprint = flotilla_text(payment.fingerprint)};
+                                                 .fingerprint = flotilla_text(payment.fingerprint),
+                                                 .scope = scope};
     return flotilla_run(db, &options, add_both, &payment);
+}
+
+static enum flotilla_code pay_in_txn(struct flotilla_command *command) {
+    return run_payment(flotilla_text(""));
+}
+
+static enum flotilla_code pay_in_scope(struct flotilla_command *command) {
+    enum flotilla_code code = run_payment(word(0));
+    set_text(flotilla_last(db)->replayed ? "replayed" : "");
+    return code;
 }
 
 static enum flotilla_code look_up(struct flotilla_command *command) {
@@ -552,6 +563,7 @@ static const struct {
                 {"expire_in_txn", expire_in_txn},
                 {"pay", pay},
                 {"pay_in_txn", pay_in_txn},
+                {"pay_in_scope", pay_in_scope},
                 {"look_up", look_up},
                 {"statement", statement},
                 {"balance", balance},

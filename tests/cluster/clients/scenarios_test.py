@@ -181,6 +181,19 @@ class Plain(Scenarios):
                     self.assertGreater(step, 1)
         each(scenario, DRIVERS, [self.dropper() for _ in DRIVERS])
 
+    def test_a_scoped_commit_that_c_sends_again_is_not_called_replayed(self):
+        dropper = self.dropper()
+        with Driver("c", dropper.address) as driver:
+            for kind in "answer", "request":
+                payer = fresh()
+                payment = f"pay_in_scope {payer} z/{payer} 1 {fresh()}"
+                driver.expect(f"put {payer} 3")
+                dropper.drop(kind, 1)
+                self.assertEqual(driver.ask(payment), "ok")
+                self.assertTrue(dropper.heal())
+                driver.expect(payment, "ok replayed")
+                driver.expect(f"get {payer}", "ok 2")
+
     def test_tuple_keys_are_the_same_for_all(self):
         for driver in self.drivers(self.router):
             for number, packed in ((0, "14"), (7, "1507"), (-1, "13fe"), (-5551212, "11ab4b93"),

@@ -949,10 +949,11 @@ class WriteRequest(_message.Message):
     def __init__(self, request_id: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., priority: _Optional[_Union[Priority, str]] = ..., claim_age: _Optional[int] = ..., idempotency_key: _Optional[bytes] = ..., result: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ..., hold_ends: _Optional[_Iterable[_Union[HoldEnd, _Mapping]]] = ..., scope: _Optional[bytes] = ..., fallback_lease: _Optional[int] = ...) -> None: ...
 
 class WriteResponse(_message.Message):
-    __slots__ = ["anchor", "hold_key", "index", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "result", "steps_differed", "text", "version", "wide_number", "wide_numbers", "written_key"]
+    __slots__ = ["anchor", "hold_key", "index", "may_be_own", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "result", "steps_differed", "text", "version", "wide_number", "wide_numbers", "written_key"]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
     HOLD_KEY_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
+    MAY_BE_OWN_FIELD_NUMBER: _ClassVar[int]
     NUMBERS_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     OTHER_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
@@ -969,6 +970,7 @@ class WriteResponse(_message.Message):
     anchor: bytes
     hold_key: bytes
     index: int
+    may_be_own: bool
     number: int
     numbers: _containers.RepeatedScalarFieldContainer[int]
     other_attempt: bool
@@ -982,7 +984,7 @@ class WriteResponse(_message.Message):
     wide_number: str
     wide_numbers: _containers.RepeatedScalarFieldContainer[str]
     written_key: bytes
-    def __init__(self, refusal: _Optional[_Union[Refusal, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., version: _Optional[int] = ..., index: _Optional[int] = ..., number: _Optional[int] = ..., numbers: _Optional[_Iterable[int]] = ..., other_attempt: bool = ..., anchor: _Optional[bytes] = ..., released: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., wide_number: _Optional[str] = ..., wide_numbers: _Optional[_Iterable[str]] = ..., hold_key: _Optional[bytes] = ..., written_key: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, refusal: _Optional[_Union[Refusal, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., version: _Optional[int] = ..., index: _Optional[int] = ..., number: _Optional[int] = ..., numbers: _Optional[_Iterable[int]] = ..., other_attempt: bool = ..., anchor: _Optional[bytes] = ..., released: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., wide_number: _Optional[str] = ..., wide_numbers: _Optional[_Iterable[str]] = ..., hold_key: _Optional[bytes] = ..., written_key: _Optional[bytes] = ..., may_be_own: bool = ...) -> None: ...
 
 class ReadMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
