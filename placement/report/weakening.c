@@ -326,10 +326,11 @@ static void weigh_pauses(struct placement_text_change names,
     buf_printf(&weakening->sentences, "\n");
 }
 
+/* An empty `will_be` leaves it to each node's flag, which may say as little as the setting can. */
 static bool is_lowered(const struct setting_row *setting, struct placement_text_change value) {
-    uint64_t was, will_be;
+    uint64_t was, will_be = setting->minimum;
     if (!setting_parse(setting, value.was, &was) ||
-        !setting_parse(setting, value.will_be, &will_be))
+        (value.will_be.len > 0 && !setting_parse(setting, value.will_be, &will_be)))
         return false;
     if (setting->kind == SETTING_LIFETIME && (was == 0 || will_be == 0)) return will_be != 0;
     return will_be < was;
@@ -358,10 +359,12 @@ void placement_weigh_setting(const struct placement_layout *layout, struct slice
     struct buf why = {0};
     const bool is_valid = placement_settings_check(key, value.will_be, &why) == STATUS_OK;
     buf_done(&why);
-    if (!is_valid) return;
+    if (!is_valid || slice_equal(value.was, value.will_be)) return;
     const struct setting_row *setting = setting_named(key);
+    const bool is_left_to_nodes = setting->flag && setting->for_nodes;
     if (value.was.len == 0) value.was = slice_from_text(setting->fallback);
-    if (value.will_be.len == 0) value.will_be = slice_from_text(setting->fallback);
+    if (value.will_be.len == 0 && !is_left_to_nodes)
+        value.will_be = slice_from_text(setting->fallback);
     if (setting->kind == SETTING_LEVELS)
         weigh_levels(layout, value, weakening);
     else if (setting->kind == SETTING_SCHEDULERS)

@@ -60,7 +60,8 @@ void placement_weigh_rule_within(const struct placement_layout *layout,
 void placement_weigh_labels(const struct placement_layout *layout,
                             struct placement_text_change labels,
                             struct placement_weakening *weakening);
-/* An empty value is the default. For `levels` it reads the layout's labels. */
+/* An empty value is the default; a new one is the least that a node's flag may say, if the setting
+ * has such a flag. For `levels` it reads the layout's labels. */
 void placement_weigh_setting(const struct placement_layout *layout, struct slice key,
                              struct placement_text_change value,
                              struct placement_weakening *weakening);

@@ -264,7 +264,7 @@ class Users(Sites):
         self.admin(self.primary, "user", "remove", "ada")
         wait_until("ada goes", lambda: "ada" not in names(), PATIENCE_S)
         self.assertIn("12h", str(self.admin(self.second, "settings", "get")))
-        self.admin(self.primary, "settings", "set", "request-window", "")
+        self.admin(self.primary, "settings", "set", "request-window", "", "--yes")
         wait_until("the window is reset", lambda: "12h" not in str(
             self.admin(self.second, "settings", "get")), PATIENCE_S)
         code, _, err = run(["admin", "user", "add", "bob", "--placement",

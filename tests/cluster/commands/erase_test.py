@@ -165,7 +165,7 @@ class Erase(unittest.TestCase):
     def test_3_a_stored_result_is_waited_for(self) -> None:
         customer = Customer("k")
         c.admin("settings", "set", "request-window", "1h", "--yes")
-        self.addCleanup(c.admin, "settings", "set", "request-window", "")
+        self.addCleanup(c.admin, "settings", "set", "request-window", "", "--yes")
         before = json.loads(succeed(*erase_words(customer.prefix, "--json")))["as_of"]
         client("write", "--put", "z/signed-up 1", "--idempotency-key", "sign-up",
                "--result", customer.secret)

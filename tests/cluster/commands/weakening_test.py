@@ -80,8 +80,14 @@ class Weakening(unittest.TestCase):
         self.admin("settings", "set", "retention", "7d")
         self.needs_yes("deleted for good", "settings", "set", "retention", "")
         self.needs_yes("applied twice", "settings", "set", "request-window", "20m")
-        for window in "20m", "1h", "":
+        for window in "20m", "", "":
             self.admin("settings", "set", "request-window", window)
+        self.admin("settings", "set", "request-window", "1d")
+        self.needs_yes("applied twice", "settings", "set", "request-window", "")
+
+    def test_without_tls_a_removed_users_name_is_free(self):
+        for verb in "add", "remove", "add", "remove":
+            self.admin("user", verb, "again")
 
     def test_no_consent_drops_a_level_that_a_rule_names(self):
         self.admin("rules", "set", "--prefix", "a/", "--replicas-in", "region=eu")

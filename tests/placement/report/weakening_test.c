@@ -168,6 +168,10 @@ Test(placement_weakening, settings) {
     cr_expect(expect_text("retention", "0s", "", "older versions may be deleted for good\n"));
     cr_expect_not(expect_text("retention", "1h", "0s", ""));
     cr_expect(expect_text("request-window", "", "1h", "a late retry may be applied twice\n"));
+    cr_expect(expect_text("request-window", "24h", "", "a late retry may be applied twice\n"));
+    cr_expect_not(expect_text("request-window", "20m", "", ""));
+    cr_expect_not(expect_text("request-window", "", "", ""));
+    cr_expect_not(expect_text("retention", "10m", "", ""));
     cr_expect_not(expect_text("moves", "64", "1", ""));
     cr_expect_not(expect_text("nonsense", "", "1", ""));
 }
