@@ -65,7 +65,7 @@ struct placement_admin_request {
     /* For RANGES: whose bounds are shown; NULL: all. The server sets it, and no client sends it. */
     const struct access_lister *lister;
     /* A move may leave no voter to spare; an emptied node is forgotten although it runs; a node is
-     * drained although others are. */
+     * drained although others are; a user gets a retired name, or leaves none behind. */
     bool force;
     /* The fingerprint of what the asker saw (state/fingerprint.h); 0: any. A rule, labels, a
      * setting or limits that have changed since are not replaced: the answer is EXISTS. From

@@ -121,7 +121,7 @@ static void encode(struct buf *out, const struct access_policy *policy, enum acc
 }
 
 void access_policy_encode_whole(struct buf *out, const struct access_policy *policy) {
-    encode(out, policy, ACCESS_ROW_AUDIT, false);
+    encode(out, policy, ACCESS_ROW_REMOVED, false);
 }
 
 void access_policy_encode_version_6(struct buf *out, const struct access_policy *policy) {
@@ -141,6 +141,7 @@ bool access_row_valid(const struct access_row *row, size_t rank) {
     case ACCESS_ROW_MEMBER:
         return rank < ACCESS_USER_ROLES_MAX && access_name_valid(row->item) && !row->value.len;
     case ACCESS_ROW_ROLE:
+    case ACCESS_ROW_REMOVED:
         return !row->item.len && !row->value.len;
     case ACCESS_ROW_GRANT:
         return rank < ACCESS_ROLE_GRANTS_MAX && row->item.len <= ACCESS_PREFIX_BYTES_MAX &&

@@ -27,10 +27,12 @@ static const struct {
     [ACCESS_USER_LIMIT] = {"user limit", ACCESS_ROW_LIMITS, false},
     [ACCESS_AUDIT_ADD] = {"audit add", ACCESS_ROW_AUDIT, false},
     [ACCESS_AUDIT_REMOVE] = {"audit remove", ACCESS_ROW_AUDIT, true},
+    [ACCESS_USER_RETIRE] = {"user remove", ACCESS_ROW_USER, true},
+    [ACCESS_USER_REUSE] = {"user add", ACCESS_ROW_USER, false},
 };
 
 static bool is_kind(enum access_change_kind kind) {
-    return kind >= ACCESS_USER_ADD && kind <= ACCESS_AUDIT_REMOVE;
+    return kind >= ACCESS_USER_ADD && kind <= ACCESS_USER_REUSE;
 }
 
 const char *access_change_name(enum access_change_kind kind) {
@@ -227,11 +229,33 @@ static enum status change_row(struct access_policy **policy, const struct access
     return STATUS_OK;
 }
 
+/* A certificate names only its user, and so would be valid for any later one of that name. */
+static enum status change_retired(struct access_policy **policy, const struct access_change *change,
+                                  const struct access_row *retired, struct buf *error) {
+    if (change->kind == ACCESS_USER_ADD) {
+        buf_printf(error,
+                   "a user %.*s was removed, and its certificates would log in as the new one: "
+                   "choose another name, or revoke them (`flotilla cert revoke`) and add --force",
+                   TEXT(change->user));
+        return STATUS_INVALID;
+    }
+    access_policy_delete(policy, retired);
+    if (change->kind == ACCESS_USER_REUSE) ASSERT(change_row(policy, change, error) == STATUS_OK);
+    return STATUS_OK;
+}
+
 enum status access_policy_change(struct access_policy **policy, const struct access_change *change,
                                  struct buf *error) {
-    bool adds = change->kind == ACCESS_USER_ADD || change->kind == ACCESS_ROLE_ADD;
+    const bool adds_user = change->kind == ACCESS_USER_ADD || change->kind == ACCESS_USER_REUSE;
+    const bool adds = adds_user || change->kind == ACCESS_ROLE_ADD;
+    const struct access_row retired = {.kind = ACCESS_ROW_REMOVED, .name = change->user};
     enum status status = access_change_check(change, error);
+    if (!status && (adds_user || change->kind == ACCESS_USER_REMOVE) && find(*policy, &retired) &&
+        !access_has_user(*policy, change->user))
+        return change_retired(policy, change, &retired, error);
     if (!status) status = check_named(*policy, ACCESS_ROW_USER, change->user, adds, error);
     if (!status) status = check_named(*policy, ACCESS_ROW_ROLE, change->role, adds, error);
-    return status ? status : change_row(policy, change, error);
+    if (!status) status = change_row(policy, change, error);
+    if (!status && change->kind == ACCESS_USER_RETIRE) ASSERT(access_policy_put(policy, &retired));
+    return status;
 }

@@ -10,8 +10,8 @@
 
 /* The numbers are stored and sent. */
 enum access_change_kind {
-    ACCESS_USER_ADD = 1,      /* user */
-    ACCESS_USER_REMOVE = 2,   /* user */
+    ACCESS_USER_ADD = 1,      /* user; refused if the name is retired */
+    ACCESS_USER_REMOVE = 2,   /* user, or a retired name; the name is free afterwards */
     ACCESS_USER_PASSWORD = 3, /* user, verifier */
     ACCESS_USER_GRANT = 4,    /* user, role */
     ACCESS_USER_REVOKE = 5,   /* user, role */
@@ -22,6 +22,9 @@ enum access_change_kind {
     ACCESS_USER_LIMIT = 10,   /* user, limits; since cluster version 6 */
     ACCESS_AUDIT_ADD = 11,    /* prefix; since cluster version 7 */
     ACCESS_AUDIT_REMOVE = 12, /* likewise */
+    /* Since cluster version 11. Placement makes these of a request to remove or to add. */
+    ACCESS_USER_RETIRE = 13, /* user; removes it, and keeps its name from a later one */
+    ACCESS_USER_REUSE = 14,  /* user; adds it even if the name is retired */
 };
 
 struct access_change {

@@ -164,12 +164,16 @@ static void encode_row(struct buf *out, struct access_row row, struct slice *las
 }
 
 void access_part_encode(struct buf *out, const struct access_policy *policy, uint32_t part,
-                        bool with_salts) {
+                        bool is_complete) {
     const struct part *own = part_at(policy, part);
     struct buf rows = {0};
     struct slice name = SLICE_EMPTY;
-    for (size_t i = 0; i < own->row_count; i++)
-        encode_row(&rows, with_salts ? own->rows[i] : access_row_without_salt(own->rows[i]), &name);
+    for (size_t i = 0; i < own->row_count; i++) {
+        if (is_complete)
+            encode_row(&rows, own->rows[i], &name);
+        else if (own->rows[i].kind != ACCESS_ROW_REMOVED)
+            encode_row(&rows, access_row_without_salt(own->rows[i]), &name);
+    }
     encode_varint(out, part);
     encode_varint(out, own->summary.revision);
     encode_bytes(out, slice_from_buf(&rows));
@@ -221,7 +225,8 @@ static void add_row(struct part *part, struct access_row row, struct buf *scratc
     const struct access_row without_salt = access_row_without_salt(row);
     buf_clear(scratch);
     access_row_encode(scratch, &without_salt);
-    part->summary.checksum += checksum64(slice_from_buf(scratch));
+    if (row.kind != ACCESS_ROW_REMOVED)
+        part->summary.checksum += checksum64(slice_from_buf(scratch));
     part->summary.whole_bytes += scratch->len + row.value.len - without_salt.value.len;
 }
 

@@ -21,7 +21,7 @@
 
 struct access_summary {
     uint64_t revision;  /* the highest of any part */
-    uint64_t checksum;  /* of the rows without salts, whatever their revisions */
+    uint64_t checksum;  /* of the rows as routers get them, whatever their revisions */
     size_t parts_bytes; /* of the rows in parts */
     size_t whole_bytes; /* of the rows as access_rows.h encodes them */
 };
@@ -41,9 +41,10 @@ void access_policy_delete_members(struct access_policy **policy, struct slice ro
 
 /* The first part from `part` on with a revision above `since`; ACCESS_PARTS: there is none. */
 uint32_t access_next_part(const struct access_policy *policy, uint32_t part, uint64_t since);
+/* Without `is_complete` it is for routers, and has neither salts nor REMOVED rows. */
 void access_part_encode(struct buf *out, const struct access_policy *policy, uint32_t part,
-                        bool with_salts);
-/* All with a revision above `since`, with salts. */
+                        bool is_complete);
+/* All with a revision above `since`, complete. */
 void access_parts_encode(struct buf *out, const struct access_policy *policy, uint64_t since);
 /* Appends about ACCESS_PAGE_BYTES of `parts` from the index `*part` on, without reading their rows.
  * Of two with one index the later counts. `*part` becomes the next page's; 0: there is none.

@@ -8,6 +8,9 @@
  *   GRANT   role  prefix  permissions u8
  *   LIMITS  user          see access_limits.h; since cluster version 6
  *   AUDIT   audit prefix  (a rule of the audit log); since cluster version 7
+ *   REMOVED user          (its certificates may still be valid); since cluster version 11
+ *
+ * REMOVED rows stay in placement: routers of release 0.7.0 would refuse the whole policy for one.
  *
  * Encoded whole: version u8 = 1 ‖ (kind u8 ‖ name, item, value: varint length ‖ bytes, each)*
  * Since cluster version 7 only released routers get this form (access_parts.h).
@@ -42,11 +45,12 @@ enum access_row_kind {
     ACCESS_ROW_ROLE,
     ACCESS_ROW_GRANT,
     ACCESS_ROW_LIMITS,
-    ACCESS_ROW_AUDIT
+    ACCESS_ROW_AUDIT,
+    ACCESS_ROW_REMOVED
 };
 
 static inline bool access_row_is_of_user(enum access_row_kind kind) {
-    return kind <= ACCESS_ROW_MEMBER || kind == ACCESS_ROW_LIMITS;
+    return kind <= ACCESS_ROW_MEMBER || kind == ACCESS_ROW_LIMITS || kind == ACCESS_ROW_REMOVED;
 }
 
 struct access_row {

@@ -24,7 +24,7 @@ struct user_options {
     bool has_requests_limit, has_bytes_limit; /* the option is given, be it as 0 */
     struct admin_replacing_options replacing;
     struct key_form form;
-    bool json, none;
+    bool json, none, force;
     struct config_list operands;
 };
 
@@ -37,6 +37,17 @@ struct user_options {
         ADMIN_PLACEMENT(struct user_options), COMMON_OPTIONS(struct user_options)
 
 static const struct config_option plain_options[] = {SHARED};
+#define FORCE(help)                                                                      \
+    OPTION_OF(struct user_options, "force", CONFIG_BOOL, force, "false", "", 0, 0, help, \
+              .flag_only = true)
+static const struct config_option add_options[] = {
+    FORCE("take a removed user's name, although that user's certificates then log in as this one "
+          "unless they are revoked"),
+    SHARED};
+static const struct config_option remove_options[] = {
+    FORCE("free the name, also of a user who is already removed, although the certificates then "
+          "log in as a later user of that name unless they are revoked"),
+    SHARED};
 static const struct config_option grant_options[] = {
     OPTION("hex", CONFIG_BOOL, form.hex, "false", "PREFIX is hexadecimal"),
     KEY_FORM_OPTIONS(struct user_options, form), SHARED};
@@ -252,6 +263,7 @@ static int run(const struct config_table *table, const struct placement_admin_re
     struct session session = {.command = table->command, .request = *request};
     int loaded = common_load(table, args, &session.options, &session.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
+    session.request.force = session.options.force;
     read_operands(&session);
     if (session.error.len) common_complain(table->command, &session.error);
     int exit_code = session.error.len ? CMD_USAGE : ask(table->command, &session);
@@ -285,14 +297,14 @@ static int run(const struct config_table *table, const struct placement_admin_re
 COMMAND(user, list, LIST(PLACEMENT_ADMIN_USERS), plain_options, OPERANDS("[USER]", 0, 1),
         "list users and their roles", "Prints users, their roles, and who has a password.",
         "--json");
-COMMAND(user, add, CHANGE(ACCESS_USER_ADD), plain_options, OPERANDS("USER", 1, 1), "add a user",
+COMMAND(user, add, CHANGE(ACCESS_USER_ADD), add_options, OPERANDS("USER", 1, 1), "add a user",
         "Adds a user, who has no permissions yet. The user logs in with a certificate (flotilla "
         "cert create-client) or a password (flotilla admin user password).",
         "ada");
-COMMAND(user, remove, CHANGE(ACCESS_USER_REMOVE), plain_options, OPERANDS("USER", 1, 1),
+COMMAND(user, remove, CHANGE(ACCESS_USER_REMOVE), remove_options, OPERANDS("USER", 1, 1),
         "remove a user",
-        "Removes a user and invalidates the user's tokens. Revoke the certificates too: they would "
-        "be valid for a later user of the same name.",
+        "Removes a user and invalidates the user's tokens and certificates. In a cluster with TLS, "
+        "the name is retired: to add it again needs --force.",
         "ada");
 COMMAND(user, password, CHANGE(ACCESS_USER_PASSWORD), password_options, OPERANDS("USER", 1, 1),
         "set a user's password",

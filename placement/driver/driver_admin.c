@@ -104,7 +104,8 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
 /* A removal is answered with those that are left, unless they may be very many. */
 static void tell_changed(struct placement_driver *driver, const struct access_change *change,
                          const struct placement_admin_wait *wait) {
-    bool removed = change->kind == ACCESS_USER_REMOVE || change->kind == ACCESS_ROLE_REMOVE;
+    bool removed = change->kind == ACCESS_USER_REMOVE || change->kind == ACCESS_USER_RETIRE ||
+                   change->kind == ACCESS_ROLE_REMOVE;
     struct slice name = change->user.len ? change->user : change->role;
     enum placement_admin_what what =
         change->user.len ? PLACEMENT_ADMIN_USERS : PLACEMENT_ADMIN_ROLES;
@@ -408,9 +409,18 @@ static void set_setting(const struct admin_call *call, struct slice key, struct 
         propose(call, &command);
 }
 
+static struct access_change change_to_propose(const struct admin_call *call) {
+    struct access_change change = call->request->access;
+    if (!placement_driver_understood(call->driver, PLACEMENT_COMMAND_VERSION_RETIRE)) return change;
+    if (change.kind == ACCESS_USER_REMOVE && !call->request->force)
+        change.kind = ACCESS_USER_RETIRE;
+    if (change.kind == ACCESS_USER_ADD && call->request->force) change.kind = ACCESS_USER_REUSE;
+    return change;
+}
+
 static void change_access(const struct admin_call *call) {
     const struct placement_command command = {.kind = PLACEMENT_ACCESS,
-                                              .access = call->request->access};
+                                              .access = change_to_propose(call)};
     const bool is_standby = call->driver->state.history.role.role == CLUSTER_STANDBY;
     if (is_standby)
         buf_printf(&call->driver->text,

@@ -75,6 +75,9 @@ static uint32_t version_of_body(const struct placement_command *command) {
         return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
     if (command->kind == PLACEMENT_CONTROL && control_op_is_of_role(command->control.request.op))
         return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_STANDBYS));
+    if (command->kind == PLACEMENT_ACCESS &&
+        (command->access.kind == ACCESS_USER_RETIRE || command->access.kind == ACCESS_USER_REUSE))
+        return PLACEMENT_COMMAND_VERSION_RETIRE;
     if (command->kind == PLACEMENT_ACCESS && command->access.permissions & ACCESS_OF_TUPLE)
         return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_TUPLE_GRANTS));
     if (command->kind == PLACEMENT_ACCESS && command->access.permissions & ACCESS_OF_LEDGERS)

@@ -27,10 +27,13 @@ void placement_configuration_done(struct placement_configuration *configuration)
 
 /* ---- users and roles ---- */
 
-/* The cluster's own users and roles stay as they are. But every cluster has root and monitor, and
- * their passwords have to come back too. */
+/* The cluster's own users, retired names and roles stay as they are. But every cluster has root and
+ * monitor, and their passwords have to come back too. */
 static bool is_adopted(const struct access_policy *own, const struct access_row *row) {
     if (row->kind == ACCESS_ROW_AUDIT) return true;
+    if (access_row_is_of_user(row->kind) &&
+        access_rows_of(own, ACCESS_ROW_REMOVED, row->name).count > 0)
+        return false;
     if (row->kind == ACCESS_ROW_USER) return access_verifier_of(own, row->name).len == 0;
     enum access_row_kind kind =
         access_row_is_of_user(row->kind) ? ACCESS_ROW_USER : ACCESS_ROW_ROLE;

@@ -15,6 +15,7 @@
 #include "rpc/placement/placement_messages.h"
 #include "rpc/placement/stall_messages.h"
 #include "rpc/security/admin_guard.h"
+#include "rpc/security/tls/tls.h"
 
 /* Asks that one stream may have outstanding: what a client within its rights never reaches. */
 
@@ -544,6 +545,10 @@ static void serve_admin(void *ctx, struct rpc_call *call, struct slice bytes) {
     }
     const struct access_lister lister = lister_of(service, call);
     request.lister = &lister;
+    /* Without TLS no certificate has named the user, so its name stays free. */
+    if (request.what == PLACEMENT_ADMIN_ACCESS_CHANGE &&
+        request.access.kind == ACCESS_USER_REMOVE && !rpc_loop_tls(service->loop))
+        request.force = true;
     struct admin_call *late = MEMORY_NEW(struct admin_call);
     *late = (struct admin_call){.driver = service->driver, .call = call, .record = record};
     const struct placement_request_id id = placement_request_id_from_proto(message->id);

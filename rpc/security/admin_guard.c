@@ -68,11 +68,14 @@ static void add_number(struct buf *detail, const char *name, uint64_t number) {
     if (number) buf_printf(detail, "%s=%" PRIu64 " ", name, number);
 }
 
-static void describe_change(const struct access_change *change, struct admin_record *record) {
+static void describe_change(const struct placement_admin_request *request,
+                            struct admin_record *record) {
+    const struct access_change *change = &request->access;
     struct buf permissions = {0};
     access_permissions_print(&permissions, change->permissions);
     add_text(&record->detail, "user", change->user);
     add_text(&record->detail, "role", change->role);
+    add_number(&record->detail, "force", request->force);
     add_text(&record->detail, "permissions", slice_from_buf(&permissions));
     if (change->permissions & ACCESS_OF_TUPLE) buf_printf(&record->detail, "tuple=true ");
     struct access_limits limits = access_limits_decode(change->limits);
@@ -109,7 +112,7 @@ static void describe_other(const struct placement_admin_request *request,
 
 static void describe(const struct placement_admin_request *request, struct admin_record *record) {
     if (request->what == PLACEMENT_ADMIN_ACCESS_CHANGE)
-        describe_change(&request->access, record);
+        describe_change(request, record);
     else if (request->what == PLACEMENT_ADMIN_RULE_SET ||
              request->what == PLACEMENT_ADMIN_RULE_WITHIN)
         describe_rule(&request->rule, record);

@@ -226,6 +226,34 @@ Test(access, the_public_copy_has_no_salt) {
     buf_done(&bytes);
 }
 
+Test(access, a_retired_name_is_taken_only_on_purpose) {
+    const size_t bytes = access_policy_whole_bytes(policy);
+    cr_assert(!CHANGE(ACCESS_USER_RETIRE, .user = S("ada")));
+    cr_assert_lt(access_policy_whole_bytes(policy), bytes, "a full policy can lose a user");
+    cr_assert_not(access_has_user(policy, S("ada")) || may("ada", ACCESS_READ, "b"));
+    cr_assert_eq(CHANGE(ACCESS_USER_RETIRE, .user = S("ada")), STATUS_NOT_FOUND);
+    cr_assert(!CHANGE(ACCESS_ROLE_REMOVE, .role = S("ada")));
+    cr_assert_eq(CHANGE(ACCESS_USER_ADD, .user = S("ada")), STATUS_INVALID);
+    cr_assert(!CHANGE(ACCESS_USER_REUSE, .user = S("ada")));
+    cr_assert_eq(CHANGE(ACCESS_USER_REUSE, .user = S("ada")), STATUS_EXISTS);
+    cr_assert(!CHANGE(ACCESS_USER_RETIRE, .user = S("ada")));
+    cr_assert(!CHANGE(ACCESS_USER_REMOVE, .user = S("ada")));
+    cr_assert(!CHANGE(ACCESS_USER_ADD, .user = S("ada")));
+}
+
+Test(access, routers_get_no_retired_name) {
+    struct access_policy *copy = NULL;
+    struct buf bytes = {0};
+    cr_assert(!CHANGE(ACCESS_USER_RETIRE, .user = S("ada")));
+    for (uint32_t part = 0; (part = access_next_part(policy, part, 0)) < ACCESS_PARTS; part++)
+        access_part_encode(&bytes, policy, part, false);
+    cr_assert_eq(access_parts_decode(slice_from_buf(&bytes), &copy), STATUS_OK);
+    cr_assert_eq(access_rows_of(copy, ACCESS_ROW_REMOVED, S("ada")).count, 0);
+    cr_assert_eq(access_policy_summary(copy).checksum, access_policy_summary(policy).checksum);
+    access_policy_unref(copy);
+    buf_done(&bytes);
+}
+
 Test(access, a_change_leaves_a_shared_policy_as_it_was) {
     struct access_policy *before = access_policy_ref(policy);
     cr_assert(!CHANGE(ACCESS_AUDIT_ADD, .prefix = S("b")));

@@ -190,6 +190,22 @@ class Keys(unittest.TestCase):
         self.assertEqual(failure(lambda: next(gone.Transact(iter([]), timeout=30)))[0], UNAUTHENTICATED)
         self.assertEqual(shell("gone", "get", "g/1")[0], EXIT_DENIED)
 
+    def test_a_removed_users_certificate_opens_nothing_of_a_later_user(self):
+        def add(*flags):
+            return cluster.run(["admin", "user", "add", "left", *flags,
+                                "--placement", c.placement_address])
+
+        left = add_user("left", "l/")
+        c.admin("user", "remove", "left")
+        wait_until("the router has heard", lambda: failure(lambda: get(left, b"l/")))
+        code, _, error = add()
+        self.assertEqual(code, 1)
+        self.assertRegex(error, "certificates would log in as the new one.*--force")
+        add_user("after", "l/")  # the router and the nodes still follow the policy
+        self.assertEqual(add("--force")[0], 0)
+        c.admin("user", "remove", "left", "--force")
+        self.assertEqual(add()[0], 0)
+
     def test_a_scraper_leaves_no_record(self):
         c.issue("monitor", "user:monitor")
         outcome = connect("monitor").Status(kv.OutcomeRequest(request_id=b"any"), timeout=30)

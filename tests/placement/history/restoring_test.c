@@ -232,6 +232,40 @@ static size_t grow(unsigned count) {
     return access_policy_whole_bytes(driver->state.policy) - before;
 }
 
+static enum status ask_change(enum access_change_kind kind, struct slice user) {
+    static struct result result;
+    call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_ACCESS_CHANGE,
+                                                .access = {.kind = kind, .user = user}},
+               &result);
+    return settled(&result);
+}
+
+static void add_and_remove_when_finalized(struct slice user) {
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE,
+                                              .cluster_version = CLUSTER_VERSION_NEWEST});
+    cr_assert_eq(ask_change(ACCESS_USER_ADD, user), STATUS_OK);
+    cr_assert_eq(ask_change(ACCESS_USER_REMOVE, user), STATUS_OK);
+}
+
+Test(placement_restoring, retired_names_outlast_a_restore_and_a_restart) {
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 10});
+    add_user(TEXT("early"), TEXT("root"));
+    cr_assert_eq(ask_change(ACCESS_USER_REMOVE, TEXT("early")), STATUS_OK);
+    cr_assert_eq(ask_change(ACCESS_USER_ADD, TEXT("early")), STATUS_OK, "version 10 is frozen");
+    add_and_remove_when_finalized(TEXT("gone"));
+    assert_state_is_stored(&driver->state, driver->engine);
+    struct buf backup = back_up_and_lose_a_cluster();
+    add_and_remove_when_finalized(TEXT("zoe"));
+    restore.backup = slice_from_buf(&backup);
+    pass(CONTROL_RESTORE_BEGIN);
+    pass(CONTROL_RESTORE_FINISH);
+    crash_all();
+    cr_assert(access_has_user(driver->state.policy, TEXT("early")));
+    cr_assert_eq(ask_change(ACCESS_USER_ADD, TEXT("gone")), STATUS_INVALID);
+    cr_assert_eq(ask_change(ACCESS_USER_ADD, TEXT("zoe")), STATUS_INVALID);
+    buf_done(&backup);
+}
+
 Test(placement_restoring, a_large_policy_needs_consent_and_comes_back_from_additions) {
     add_user(TEXT("zoe"), TEXT("root"));
     add_user(TEXT("gone"), TEXT("root"));

@@ -166,6 +166,8 @@ static void change_access(struct run *run) {
         {ACCESS_USER_PASSWORD, user},
         {ACCESS_ROLE_REMOVE, .role = role},
         {ACCESS_USER_REMOVE, user},
+        {ACCESS_USER_REUSE, user},
+        {ACCESS_USER_REMOVE, user},
     };
     for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++)
         admin(
