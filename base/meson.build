@@ -25,6 +25,7 @@ base_sources = files(
   'access/audit.c',
   'access/caller.c',
   'access/file_advice.c',
+  'access/retired_nodes.c',
   'access/secret.c',
   'control/control.c',
   'control/delays.c',

@@ -125,6 +125,7 @@ struct placement_register_request {
     struct slice labels;
     /* The id or name in the caller's certificate; empty: plaintext. It does not enter the log. */
     struct slice certified;
+    int64_t certified_s;    /* Unix time at which that certificate became valid. Likewise */
     struct slice role_copy; /* that the node has (state/role_copy.h), or empty. Likewise */
     bool accepts_plaintext; /* or it has not said otherwise. Likewise */
 };
@@ -264,6 +265,7 @@ struct placement_heartbeat_request {
     uint32_t refusal_count;
     const struct placement_order_refusal *refusals;
     struct slice certified; /* as in a registration */
+    int64_t certified_s;    /* likewise */
 };
 
 struct placement_node_address {

@@ -16,6 +16,7 @@
 #define FLOTILLA_PLACEMENT_PLACEMENT_H
 
 #include "base/access/access.h"
+#include "base/access/retired_nodes.h"
 #include "base/clock.h"
 #include "placement/messages.h"
 #include "placement/state/settings.h"
@@ -139,6 +140,10 @@ enum status placement_driver_ranges(struct placement_driver *driver, uint64_t no
 struct access_policy *placement_driver_policy(const struct placement_driver *driver);
 /* Then the revisions of its parts are the same on every member. */
 bool placement_driver_policy_is_in_parts(const struct placement_driver *driver);
+/* The certificates of removed nodes, as this member has applied them. False: they are still those
+ * of `*version`, which begins at 0. Otherwise it replaces both. */
+bool placement_driver_retired(const struct placement_driver *driver, uint64_t *version,
+                              struct retired_nodes *retired);
 /* This member leads and holds its lease: it has applied every change that was acknowledged. */
 bool placement_driver_is_current(struct placement_driver *driver, uint64_t now_us);
 /* The cluster's settings, as far as this member has applied them. */

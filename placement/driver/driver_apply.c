@@ -107,6 +107,7 @@ static void follow_command(struct placement_driver *driver, const struct placeme
     case PLACEMENT_JOIN_TOKEN:
     case PLACEMENT_PERMIT:
     case PLACEMENT_RELOCATE:
+    case PLACEMENT_CERTIFICATE:
     case PLACEMENT_ANSWER:
         return;
     case PLACEMENT_NODE_SET:

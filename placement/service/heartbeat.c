@@ -278,6 +278,9 @@ void placement_driver_heartbeat(struct placement_driver *driver,
         placement_events_of_heartbeat(driver, request);
         placement_view_merge(&driver->view, request, now_us);
         placement_driver_take_refusals(driver, request);
+        const struct placement_node *node = placement_state_node(&driver->state, request->node_id);
+        placement_driver_note_certificate(driver, &node->uuid, request->certified,
+                                          request->certified_s);
         if (request->leaving) { /* what it has synced goes into the log at the next turn */
             driver->note_synced_us = now_us;
             driver->wakened = true;

@@ -227,6 +227,8 @@ static void propose(const struct register_call *call) {
     };
     list_push_back(&driver->waiters, &waiter->in_waiters);
     driver->waiter_count++;
+    placement_driver_note_certificate(driver, &call->request->uuid, call->request->certified,
+                                      call->request->certified_s);
 }
 
 /* Who owns the id, and whether it is what it was: what heartbeats said counts, too. */

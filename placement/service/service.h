@@ -86,6 +86,11 @@ void placement_driver_answer_waiter(struct placement_driver *driver, struct raft
                                     const struct placement_outcome *outcome);
 void placement_driver_fail_waiters(struct placement_driver *driver, enum status status);
 
+/* certificates.c. Proposes to record the certificate that a node has presented, if it is news. */
+void placement_driver_note_certificate(struct placement_driver *driver,
+                                       const struct placement_uuid *uuid, struct slice certified,
+                                       int64_t issued_s);
+
 /* range_ids.c: ids for the ranges that nodes split off. Each is taken through the log before
  * anybody hears of it: a later leader, or this member after a restart, goes on above it. */
 

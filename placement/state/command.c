@@ -31,6 +31,7 @@
  *   10: ANSWER      result (answers.h); it always has a request id
  *   11: ISOLATE     prefix: varint length ‖ bytes ‖ is isolated u8
  *   11: RULE_WITHIN rule, with replicas
+ *   12: CERTIFICATE uuid 16 bytes ‖ issued varint
  *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands
  *
  * Release d9f6cc8c wrote version 1. No release wrote version 2, and it is refused. */
@@ -47,6 +48,7 @@
 #define VERSION_WEIGHT PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_NODE_WEIGHTS))
 #define VERSION_ISOLATE PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ISOLATION))
 #define VERSION_WITHIN PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_INNER_RULES))
+#define VERSION_RETIRED PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_RETIRED_NODES))
 #define HAS_REQUEST_ID 0x80U
 
 static bool needs_ledgers(const struct placement_command *command) {
@@ -69,6 +71,7 @@ static uint32_t version_of_body(const struct placement_command *command) {
     if (command->kind == PLACEMENT_PLAINTEXT) return VERSION_PLAINTEXT;
     if (command->kind == PLACEMENT_ISOLATE) return VERSION_ISOLATE;
     if (command->kind == PLACEMENT_RULE_WITHIN) return VERSION_WITHIN;
+    if (command->kind == PLACEMENT_CERTIFICATE) return VERSION_RETIRED;
     if (command->kind == PLACEMENT_NODE_SET && command->node.field == PLACEMENT_NODE_WEIGHT)
         return VERSION_WEIGHT;
     if (command->kind == PLACEMENT_FINALIZE)
@@ -150,6 +153,16 @@ static void encode_join_token(struct buf *out, const struct placement_join_token
     placement_join_token_encode(out, &command->token);
 }
 
+static void encode_certificate(struct buf *out, const struct placement_certificate *certificate) {
+    buf_append(out, slice_make(certificate->uuid.bytes, sizeof(certificate->uuid.bytes)));
+    encode_varint(out, certificate->issued_s);
+}
+
+static void encode_setting(struct buf *out, const struct placement_command *command) {
+    encode_bytes(out, command->setting.key);
+    encode_bytes(out, command->setting.value);
+}
+
 static void encode_body(struct buf *out, uint32_t version,
                         const struct placement_command *command) {
     switch (command->kind) {
@@ -186,8 +199,10 @@ static void encode_body(struct buf *out, uint32_t version,
         encode_node_change(out, &command->node);
         return;
     case PLACEMENT_SETTING_SET:
-        encode_bytes(out, command->setting.key);
-        encode_bytes(out, command->setting.value);
+        encode_setting(out, command);
+        return;
+    case PLACEMENT_CERTIFICATE:
+        encode_certificate(out, &command->certificate);
         return;
     case PLACEMENT_RULE_SET:
     case PLACEMENT_RULE_WITHIN:
@@ -402,6 +417,14 @@ static void decode_recall(struct decoder *in, uint8_t version, struct placement_
         in->failed = true;
 }
 
+static void decode_certificate(struct decoder *in, uint8_t version,
+                               struct placement_certificate *certificate) {
+    const struct slice uuid = decode_fixed(in, sizeof(certificate->uuid.bytes));
+    if (!in->failed) memcpy(certificate->uuid.bytes, uuid.data, uuid.len);
+    certificate->issued_s = decode_varint(in);
+    if (version < VERSION_RETIRED || certificate->issued_s == 0) in->failed = true;
+}
+
 static void decode_body(struct decoder *in, uint8_t version, struct placement_command *command) {
     switch (command->kind) {
     case PLACEMENT_FORM:
@@ -436,6 +459,9 @@ static void decode_body(struct decoder *in, uint8_t version, struct placement_co
         break;
     case PLACEMENT_SETTING_SET:
         decode_setting(in, command);
+        break;
+    case PLACEMENT_CERTIFICATE:
+        decode_certificate(in, version, &command->certificate);
         break;
     case PLACEMENT_RULE_SET:
         placement_rule_decode(in, &command->rule);

@@ -50,6 +50,7 @@ enum placement_command_kind {
     PLACEMENT_ANSWER = 24,      /* only keeps the answer to a request with an id */
     PLACEMENT_ISOLATE = 25,     /* a prefix is isolated, or no longer */
     PLACEMENT_RULE_WITHIN = 26, /* some keys of a rule get one of their own */
+    PLACEMENT_CERTIFICATE = 27, /* a node has presented a newer certificate with its name */
 };
 
 struct placement_form {
@@ -72,6 +73,11 @@ struct placement_node_change {
     struct slice text;               /* NAME, LABELS */
     enum placement_node_state state; /* STATE */
     uint32_t weight_millis;          /* WEIGHT; 0: as if it had never been set */
+};
+
+struct placement_certificate {
+    struct placement_uuid uuid; /* of the node, which may have no id yet */
+    uint64_t issued_s;          /* Unix time at which it became valid; above 0 */
 };
 
 struct placement_command {
@@ -103,6 +109,7 @@ struct placement_command {
         struct slice role_copy;       /* RECALL: role_copy.h, checked when decoded */
         struct placement_member_command member;
         struct placement_node_change node;
+        struct placement_certificate certificate;
         struct access_change access;
         struct {
             struct slice key, value; /* value empty: as if it had never been set */

@@ -518,6 +518,18 @@ static void apply_join_token(struct placement_state *state, const struct placeme
     if (outcome->status == STATUS_OK) placement_put_join_tokens(state, batch);
 }
 
+static void apply_certificate(struct placement_state *state,
+                              const struct placement_certificate *certificate,
+                              struct storage_batch *batch) {
+    struct placement_node *node = placement_state_node_by_uuid(state, &certificate->uuid);
+    if (!node || node->state == PLACEMENT_NODE_GONE || certificate->issued_s <= node->certified_s)
+        return;
+    node->certified_s = certificate->issued_s;
+    state->book_version++;
+    placement_put_node(node, batch);
+    placement_put_small(state, batch);
+}
+
 static void apply_body(struct placement_state *state, const struct placement_command *command,
                        struct storage_batch *batch, struct placement_outcome *outcome) {
     switch (command->kind) {
@@ -551,6 +563,9 @@ static void apply_body(struct placement_state *state, const struct placement_com
         return;
     case PLACEMENT_NODE_SET:
         placement_apply_node_change(state, &command->node, batch, outcome);
+        return;
+    case PLACEMENT_CERTIFICATE:
+        apply_certificate(state, &command->certificate, batch);
         return;
     case PLACEMENT_SETTING_SET:
         placement_apply_setting(state, command, outcome);

@@ -49,6 +49,7 @@ struct placement_node {
     struct buf name;        /* empty: it is called by its address */
     struct buf labels;      /* "region=eu,zone=a"; empty: not said */
     uint32_t weight_millis; /* for its share of leaders; 0: that follows its processors */
+    uint64_t certified_s;   /* of its newest certificate (certificates.h); 0: none is known */
     /* What its own start said last of its name and labels. Only what is new at a start counts: else
      * the next one would undo what a person has set meanwhile. */
     struct buf said_name, said_labels;

@@ -1,5 +1,5 @@
 /* The replicated state as records: in the engine, and strung together as a snapshot. Every value
- * begins with a format version (u8 = 1; the small state's 2 to 4, a node's 3 to 6). Each is written
+ * begins with a format version (u8 = 1; the small state's 2 to 4, a node's 3 to 7). Each is written
  * in the oldest that has everything of it: members with older programs get it in snapshots.
  *
  *   small state  cluster id u64 ‖ replication factor, birth nodes, split key count varints ‖
@@ -11,7 +11,8 @@
  *                ‖ bytes ‖ synced sequence varint (version 1 has none: 0) ‖
  *                range version varint (version 1 has none: 1) ‖
  *                4: state u8 ‖ name, labels, and what its start said of both: varint length ‖
- *                bytes, each ‖ 5: predecessor u64 ‖ unconfirmed u8 ‖ 6: weight varint
+ *                bytes, each ‖ 5: predecessor u64 ‖ unconfirmed u8 ‖ 6: weight varint ‖
+ *                7: when its certificate became valid, varint
  *   range        confirmed varint ‖ descriptor (messages.c)
  *   policy       base/access/access_rows.h; of a part, access_parts.h
  *   members      members.h
@@ -31,7 +32,8 @@
 #define SMALL_RECORD_VERSION 4u
 #define MOVED_SMALL_RECORD_VERSION 3u
 #define UNMOVED_SMALL_RECORD_VERSION 2u
-#define NODE_RECORD_VERSION 6u
+#define NODE_RECORD_VERSION 7u
+#define WEIGHTED_NODE_RECORD_VERSION 6u
 #define UNWEIGHTED_NODE_RECORD_VERSION 5u
 #define NAMED_NODE_RECORD_VERSION 4u
 #define PLAIN_NODE_RECORD_VERSION 3u /* of a node that nobody has said anything about */
@@ -115,7 +117,8 @@ static void make_node(struct record *record, const struct placement_node *node) 
                  !node->said_name.len && !node->said_labels.len;
     uint8_t version = plain ? PLAIN_NODE_RECORD_VERSION : NAMED_NODE_RECORD_VERSION;
     if (node->predecessor || node->unconfirmed) version = UNWEIGHTED_NODE_RECORD_VERSION;
-    if (node->weight_millis) version = NODE_RECORD_VERSION;
+    if (node->weight_millis) version = WEIGHTED_NODE_RECORD_VERSION;
+    if (node->certified_s) version = NODE_RECORD_VERSION;
     begin_record_of(record, RECORD_NODE, node->node_id, version);
     struct buf *out = &record->value;
     encode_varint(out, node->node_id);
@@ -134,7 +137,8 @@ static void make_node(struct record *record, const struct placement_node *node) 
     if (version == NAMED_NODE_RECORD_VERSION) return;
     encode_u64(out, node->predecessor);
     encode_u8(out, node->unconfirmed);
-    if (version == NODE_RECORD_VERSION) encode_varint(out, node->weight_millis);
+    if (version >= WEIGHTED_NODE_RECORD_VERSION) encode_varint(out, node->weight_millis);
+    if (version >= NODE_RECORD_VERSION) encode_varint(out, node->certified_s);
 }
 
 static bool has_options(const struct placement_state *state) {
@@ -421,6 +425,7 @@ static void load_node(struct placement_state *state, uint8_t record_version, str
     if (record_version > 4) node.predecessor = decode_u64(in);
     if (record_version > 4) node.unconfirmed = decode_u8(in) != 0;
     if (record_version > 5) node.weight_millis = placement_weight_decode(in);
+    if (record_version > 6) node.certified_s = decode_varint(in);
     uint64_t last = state->node_count ? state->nodes[state->node_count - 1].node_id : 0;
     if (!decoder_finished(in) || node.node_id <= last ||
         state->node_count >= PLACEMENT_NODE_RECORDS_MAX) {

@@ -63,6 +63,7 @@
 /* Transfers with their legs, guards and operations; or a page of records or entries. */
 #define LEDGER_ELEMENTS (LEDGER_BATCH_MAX * 32u + WRITE_ELEMENTS)
 #define LEDGER_FIELDS (LEDGER_ELEMENTS * PART_FIELDS)
+#define RETIRED_ELEMENTS (2 * PLACEMENT_NODE_RECORDS_MAX) /* an id and a name for each node */
 /* The map is bounded by its bytes: no range takes less than forty, with three replicas. */
 #define MAP_ELEMENTS (RPC_MESSAGE_BYTES_MAX / 10u)
 #define MAP_FIELDS (RPC_MESSAGE_BYTES_MAX / 2u)
@@ -126,7 +127,7 @@
     X(redact_account_response, SMALL_BYTES, 0, SLACK)                                              \
     X(account_statement_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)           \
     X(get_policy_request, SMALL_BYTES, 0, SLACK)                                                   \
-    X(get_policy_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                        \
+    X(get_policy_response, RPC_MESSAGE_BYTES_MAX, RETIRED_ELEMENTS, 3 * RETIRED_ELEMENTS + SLACK)  \
     X(login_request, SMALL_BYTES, 0, SLACK)                                                        \
     X(forward_login_request, SMALL_BYTES, 0, SLACK)                                                \
     X(login_response, SMALL_BYTES, 0, SLACK)                                                       \

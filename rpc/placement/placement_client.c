@@ -3,6 +3,7 @@
 
 #include "base/address.h"
 #include "base/memory.h"
+#include "placement/forgotten.h"
 #include "rpc/grpc/unreachable.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_client_internal.h"
@@ -107,8 +108,13 @@ static void call_done(struct placement_call *call) {
     memory_free(call);
 }
 
-/* For a user a refusal is final. A server asks again: its certificate may be renewed meanwhile. */
-static enum status status_of(const struct placement_client *client, enum rpc_code code) {
+/* For a user or a removed node a refusal is final. Any other server asks again: its certificate may
+ * be renewed meanwhile. */
+static enum status status_of(const struct placement_client *client,
+                             const struct rpc_status *status) {
+    const enum rpc_code code = status->code;
+    if (code == RPC_UNAUTHENTICATED && placement_says_forgotten(status->text))
+        return STATUS_MISMATCH;
     const struct rpc_tls *tls = rpc_loop_tls(client->loop);
     const struct certificate *own = tls ? rpc_tls_certificate(tls) : NULL;
     bool user = tls && (!own || own->principal.kind == PRINCIPAL_USER);
@@ -118,7 +124,7 @@ static enum status status_of(const struct placement_client *client, enum rpc_cod
 
 static enum placement_verdict hear(struct placement_call *call, const struct rpc_status *status,
                                    struct slice response, bool last) {
-    enum status outcome = status_of(call->client, status->code);
+    enum status outcome = status_of(call->client, status);
     if (outcome != STATUS_OK && outcome != STATUS_MISMATCH && last && call->told.len > 0)
         return call->answer(call->ctx, STATUS_OK, SLICE_EMPTY, slice_from_buf(&call->told), true);
     if (status->code != RPC_UNIMPLEMENTED || status->reason == REASON_WRONG_PORT)

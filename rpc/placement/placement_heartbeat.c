@@ -616,7 +616,8 @@ static enum placement_verdict on_answer(void *ctx, enum status status, struct sl
     if (verdict == PLACEMENT_DONE || last) {
         if (status == STATUS_OK) {
             follow_answer(client, (const void *)message);
-        } else if (message && (status == STATUS_MISMATCH || status == STATUS_EXISTS)) {
+        } else if ((message || placement_says_forgotten(text)) &&
+                   (status == STATUS_MISMATCH || status == STATUS_EXISTS)) {
             fence(client, text);
         } else {
             complain(client, status, text);

@@ -133,6 +133,7 @@ static void serve_register(void *ctx, struct rpc_call *call, struct slice bytes)
         .role_copy = rpc_slice_from_bytes(message->role_copy),
         .accepts_plaintext = rpc_call_may_relay_plaintext(call),
         .certified = slice_from_text(rpc_call_principal(call)->name),
+        .certified_s = rpc_call_certified_s(call),
     };
     /* Any other length leaves the uuid zero, which the driver refuses. */
     if (message->uuid.len == sizeof(request.uuid.bytes))
@@ -316,6 +317,7 @@ static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes
         .report_count = (uint32_t)message->n_reports,
         .reports = reports,
         .certified = slice_from_text(rpc_call_principal(call)->name),
+        .certified_s = rpc_call_certified_s(call),
     };
     request.figures.stalls = placement_stalls_from_proto(message);
     read_refusals(&service->arena, message, &request);

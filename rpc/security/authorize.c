@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "placement/forgotten.h"
 #include "range/permissions.h"
 #include "rpc/metrics.h"
 
@@ -75,6 +76,12 @@ static bool is_unknown_user(const struct access_policy *policy, const struct pri
            !access_has_user(policy, slice_from_text(principal->name));
 }
 
+static bool is_retired(const struct retired_nodes *retired, const struct certificate *certificate) {
+    return certificate->principal.kind == PRINCIPAL_NODE &&
+           retired_nodes_have(retired, slice_from_text(certificate->principal.name),
+                              certificate->not_before_s);
+}
+
 static bool allows(const struct rule *rule, const struct access_policy *policy,
                    const struct principal *principal) {
     if (rule->kinds & (1u << principal->kind)) return true;
@@ -100,6 +107,14 @@ enum rpc_code rpc_authorize(const struct rpc_authorizer *authorizer,
     if (problem) {
         buf_printf(error, "the caller's certificate (serial %s) %s; connect with a new one",
                    credentials->certificate.serial, problem);
+        return RPC_UNAUTHENTICATED;
+    }
+    if (is_retired(&authorizer->retired, &credentials->certificate)) {
+        buf_printf(error,
+                   "the certificate of node:%s is that of a node that " PLACEMENT_FORGOTTEN_WORDS
+                   "; a new node needs an empty --data-dir and a newly issued certificate with a "
+                   "name, from `flotilla cert create-node`",
+                   credentials->certificate.principal.name);
         return RPC_UNAUTHENTICATED;
     }
     if (token_has_ended(&authorizer->tokens, &credentials->token)) {

@@ -11,6 +11,7 @@
 struct rpc_authorizer {
     struct rpc_loop *loop;
     struct access_policy *policy;     /* counted; NULL: none is known yet */
+    struct retired_nodes retired;     /* whose certificates are refused */
     struct rpc_token_verifier tokens; /* zeroed: none is accepted */
     struct rpc_log_throttle throttle; /* of refusals */
     uint64_t suppressed;              /* refusals since the last one that was logged */

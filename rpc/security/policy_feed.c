@@ -34,6 +34,8 @@ struct policy_feed {
     bool in_parts;         /* placement has shown that it knows such requests */
     bool knows_ledgers;    /* likewise, for that field */
     struct pass pass;
+    uint64_t retired_checksum; /* of the server's retired nodes */
+    bool wants_retired;        /* placement's are others */
 };
 
 /* ---- the policy ---- */
@@ -77,8 +79,25 @@ static enum status take_page(struct policy_feed *feed,
     return status;
 }
 
-static enum status install(struct policy_feed *feed,
-                           const Flotilla__V1__GetPolicyResponse *response) {
+/* BUSY: they have changed, and are yet to be fetched. */
+static enum status take_retired(struct policy_feed *feed,
+                                const Flotilla__V1__GetPolicyResponse *response) {
+    feed->wants_retired = response->retired_checksum != feed->retired_checksum;
+    if (!feed->wants_retired) return STATUS_OK;
+    if (response->retired_checksum != 0 && response->n_retired == 0) return STATUS_BUSY;
+    struct retired_nodes retired = {0};
+    for (size_t i = 0; i < response->n_retired; i++)
+        retired_nodes_add(&retired, (struct retired_node){response->retired[i]->name_hash,
+                                                          response->retired[i]->issued_s});
+    rpc_server_set_retired(feed->server, &retired);
+    retired_nodes_done(&retired);
+    feed->retired_checksum = response->retired_checksum;
+    feed->wants_retired = false;
+    return STATUS_OK;
+}
+
+static enum status take_policy(struct policy_feed *feed,
+                               const Flotilla__V1__GetPolicyResponse *response) {
     /* Parts that were asked for without `knows_ledgers` lack something if placement knows it. */
     bool asked_parts = feed->in_parts && feed->knows_ledgers == (bool)response->knows_ledgers;
     feed->knows_ledgers = response->knows_ledgers;
@@ -87,11 +106,18 @@ static enum status install(struct policy_feed *feed,
     return asked_parts ? take_page(feed, response) : STATUS_BUSY;
 }
 
+static enum status install(struct policy_feed *feed,
+                           const Flotilla__V1__GetPolicyResponse *response) {
+    const enum status of_retired = take_retired(feed, response);
+    const enum status of_policy = take_policy(feed, response);
+    return of_policy ? of_policy : of_retired;
+}
+
 /* `fetching`: the next request follows at once. */
 static void end_poll(struct policy_feed *feed, enum status status, bool fetching) {
     uint64_t now_us = rpc_loop_now_us(feed->loop);
     if (status == STATUS_OK) feed->confirmed_us = now_us;
-    if (status != STATUS_OK && !fetching) feed->in_parts = false;
+    if (status != STATUS_OK && !fetching) feed->in_parts = feed->wants_retired = false;
     bool stale = now_us - feed->confirmed_us > STALE_WARNING_US;
     if (stale && !feed->warned)
         log_warn("policy_stale",
@@ -121,6 +147,7 @@ static void poll_placement(struct rpc_timer *timer) {
     struct policy_feed *feed = CONTAINER_OF(timer, struct policy_feed, timer);
     Flotilla__V1__GetPolicyRequest request = FLOTILLA__V1__GET_POLICY_REQUEST__INIT;
     request.checksum = feed->checksum;
+    request.wants_retired = feed->wants_retired;
     if (feed->in_parts) {
         request.in_parts = true;
         request.knows_ledgers = feed->knows_ledgers;

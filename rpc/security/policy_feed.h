@@ -1,6 +1,7 @@
 /* Users and roles at a router or node. It asks placement's leader five times a second what has
  * changed in the policy, gives the result to the server (rpc_server_set_policy), and forwards
- * logins. While placement is away the last policy holds, and nobody can log in.
+ * logins. The certificates of removed nodes come the same way. While placement is away the last
+ * policy holds, and nobody can log in.
  *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_SECURITY_POLICY_FEED_H

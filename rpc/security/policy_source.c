@@ -23,8 +23,10 @@ struct policy_source {
     struct rpc_turn_hook hook;
     struct edition version_6, released; /* for releases 0.3.0 and 0.2.0 */
     struct access_policy *version_7;    /* for 0.4.0; counted. NULL: it is outdated. */
-    struct arena arena;                 /* of the request at hand */
-    struct login_service *logins;       /* both NULL without TLS */
+    struct retired_nodes retired;       /* as the server has them */
+    uint64_t retired_version, retired_checksum;
+    struct arena arena;           /* of the request at hand */
+    struct login_service *logins; /* both NULL without TLS */
     struct password_checker *checker;
 };
 
@@ -94,11 +96,29 @@ static void add_page(const struct access_policy *policy,
     response->policy = rpc_bytes_from_slice(slice_from_buf(page));
 }
 
+static void add_retired(struct policy_source *source, Flotilla__V1__GetPolicyResponse *response) {
+    const uint32_t count = source->retired.count;
+    Flotilla__V1__RetiredNode *nodes =
+        ARENA_NEW_ARRAY(&source->arena, Flotilla__V1__RetiredNode, count);
+    response->retired = ARENA_NEW_ARRAY(&source->arena, Flotilla__V1__RetiredNode *, count);
+    response->n_retired = count;
+    for (uint32_t i = 0; i < count; i++) {
+        flotilla__v1__retired_node__init(&nodes[i]);
+        nodes[i].name_hash = source->retired.items[i].name_hash;
+        nodes[i].issued_s = source->retired.items[i].issued_s;
+        response->retired[i] = &nodes[i];
+    }
+}
+
 /* After the driver's turn, so before any call sees what it has applied. */
 static void follow_driver(struct rpc_turn_hook *hook) {
     struct policy_source *source = CONTAINER_OF(hook, struct policy_source, hook);
     struct access_policy *policy = placement_driver_policy(source->driver);
     if (policy && policy != rpc_server_policy(source->server)) publish(source, policy);
+    if (!placement_driver_retired(source->driver, &source->retired_version, &source->retired))
+        return;
+    source->retired_checksum = retired_nodes_checksum(&source->retired);
+    rpc_server_set_retired(source->server, &source->retired);
 }
 
 /* Only under the leader's lease: a member that lags would give back what was revoked. */
@@ -112,6 +132,8 @@ static void reply_policy(struct policy_source *source, struct rpc_call *call,
     struct buf page = {0};
     response.has_parts = placement_driver_policy_is_in_parts(source->driver);
     response.knows_ledgers = true;
+    response.retired_checksum = source->retired_checksum;
+    if (current && request->wants_retired) add_retired(source, &response);
     if (current && request->in_parts && response.has_parts) {
         add_page(request->knows_ledgers ? rpc_server_policy(source->server)
                                         : policy_without_ledgers(source),
@@ -169,5 +191,6 @@ void policy_source_free(struct policy_source *source) {
     buf_done(&source->released.bytes);
     access_policy_unref(source->version_7);
     arena_done(&source->arena);
+    retired_nodes_done(&source->retired);
     memory_free(source);
 }

@@ -287,15 +287,14 @@ STATE_COMMAND(
 STATE_COMMAND(forget, FORGET, forget_options,
               "permanently delete a stopped, empty node from the cluster",
               "Deletes a stopped node that has no replicas from the cluster. Its id and data "
-              "directory can never be used again: to bring the machine back, start it as a new "
-              "node with an empty --data-dir. Otherwise revoke its certificate, which stays valid.",
+              "directory can never be used again, and servers refuse its certificate. To bring the "
+              "machine back, start it with an empty --data-dir and a new certificate.",
               "  flotilla admin node forget db3\n");
 STATE_COMMAND(
     decommission, DECOMMISSION, decommission_options,
     "move all replicas off a node, then forget it",
     "Moves all replicas away from a node and then forgets it, which ends its process. Shows what "
-    "is left, and what is stuck and why. If it is interrupted, run it again to continue. Then "
-    "revoke the node's certificate, which stays valid.",
+    "is left, and what is stuck and why. If it is interrupted, run it again to continue.",
     "  flotilla admin node decommission db3 --yes\n");
 
 static const struct command *const node_parts[] = {

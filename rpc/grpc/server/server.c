@@ -128,6 +128,7 @@ struct rpc_server *rpc_server_new_branch(struct rpc_server *first, struct rpc_lo
     struct rpc_server *branch = new_on_core(loop, &first->config, first->core);
     branch->first = first;
     rpc_server_set_policy(branch, rpc_server_policy(first));
+    rpc_server_set_retired(branch, &first->authorizer.retired);
     list_push_back(&first->branches, &branch->in_branches);
     return branch;
 }
@@ -255,6 +256,7 @@ void rpc_server_free_when_idle(struct rpc_server *server) {
     struct rpc_loop *loop = server->loop;
     if (server->gone) *server->gone = true;
     access_policy_unref(server->authorizer.policy);
+    retired_nodes_done(&server->authorizer.retired);
     client_share_unref(server->config.share);
     memory_free(server->listen);
     memory_free(server);

@@ -10,6 +10,7 @@
 #define FLOTILLA_RPC_SERVER_H
 
 #include "base/access/audit.h"
+#include "base/access/retired_nodes.h"
 #include "rpc/grpc/loop.h"
 #include "rpc/grpc/server/call_kind.h"
 #include "rpc/grpc/stream.h"
@@ -117,7 +118,9 @@ void rpc_server_each_service(const struct rpc_server *server,
 /* Takes a reference of its own. Calls and streams whose role it no longer allows end within
  * RPC_REAUTHORIZE_INTERVAL_US. */
 void rpc_server_set_policy(struct rpc_server *server, struct access_policy *policy);
-/* Another server of the same loop gets this policy, and each later one. NULL: no longer. */
+/* Copies them. Calls and streams with those certificates end likewise. */
+void rpc_server_set_retired(struct rpc_server *server, const struct retired_nodes *retired);
+/* Another server of the same loop gets both, now and at each change. NULL: no longer. */
 void rpc_server_lend_policy(struct rpc_server *server, struct rpc_server *borrower);
 /* Borrowed until the next rpc_server_set_policy. NULL: none is known yet. */
 struct access_policy *rpc_server_policy(const struct rpc_server *server);
@@ -143,6 +146,8 @@ void rpc_server_set_token_verifier(struct rpc_server *server,
 
 /* All of these: before the call is answered. The principal is valid until then. */
 const struct principal *rpc_call_principal(const struct rpc_call *call);
+/* Unix time at which the caller's certificate became valid. 0: it has none. */
+int64_t rpc_call_certified_s(const struct rpc_call *call);
 /* The caller has not said that it is newer than release 0.2.0 (rpc/link/handshake.h). */
 bool rpc_call_is_released(const struct rpc_call *call);
 /* The call is in plaintext, or comes from a server that has not said that it takes only TLS. */

@@ -32,9 +32,21 @@ void rpc_server_set_policy(struct rpc_server *server, struct access_policy *poli
     if (server->policy_borrower) rpc_server_set_policy(server->policy_borrower, policy);
 }
 
+static void follow_retired(struct rpc_server *branch, const void *retired) {
+    rpc_server_set_retired(branch, retired);
+}
+
+void rpc_server_set_retired(struct rpc_server *server, const struct retired_nodes *retired) {
+    retired_nodes_assign(&server->authorizer.retired, retired);
+    rpc_server_each_branch(server, follow_retired, retired);
+    if (server->policy_borrower) rpc_server_set_retired(server->policy_borrower, retired);
+}
+
 void rpc_server_lend_policy(struct rpc_server *server, struct rpc_server *borrower) {
     server->policy_borrower = borrower;
-    if (borrower) rpc_server_set_policy(borrower, rpc_server_policy(server));
+    if (!borrower) return;
+    rpc_server_set_policy(borrower, rpc_server_policy(server));
+    rpc_server_set_retired(borrower, &server->authorizer.retired);
 }
 
 struct access_policy *rpc_server_policy(const struct rpc_server *server) {

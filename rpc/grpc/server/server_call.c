@@ -420,6 +420,10 @@ struct rpc_server *rpc_call_server(const struct rpc_call *call) {
     return call->server;
 }
 
+int64_t rpc_call_certified_s(const struct rpc_call *call) {
+    return call->credentials.certificate.not_before_s;
+}
+
 struct certificate rpc_call_certificate_of_placement(const struct rpc_call *call) {
     ASSERT(!rpc_call_is_cut_off(call) && call->role == RPC_ROLE_PLACEMENT);
     return call->credentials.certificate;

@@ -50,6 +50,7 @@ static void same_node(const struct placement_node *a, const struct placement_nod
     SAME_BYTES(said_name);
     SAME_BYTES(said_labels);
     SAME(weight_millis);
+    SAME(certified_s);
 }
 
 static void same_descriptor(const struct placement_descriptor *a,

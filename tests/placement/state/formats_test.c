@@ -81,6 +81,7 @@ Test(placement_formats, a_command_may_reach_each_limit_and_pass_none) {
                                        .weight_millis = PLACEMENT_WEIGHT_MILLIS_MAX + over}),
             COMMAND(ISOLATE, .isolation = {letters(one), true}),
             COMMAND(ISOLATE, .isolation = {key}),
+            COMMAND(CERTIFICATE, .certificate.issued_s = one),
             COMMAND(ISOLATE, .isolation = {over ? TEXT("\xff") : TEXT("\xfe")}),
             COMMAND(NODE_SET,
                     .node = {1, PLACEMENT_NODE_STATE, .state = PLACEMENT_NODE_GONE + over}),

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "placement/state/birth.h"
+#include "placement/state/certificates.h"
 #include "placement/state/state.h"
 #include "tests/memory_engine/memory_engine.h"
 
@@ -318,4 +319,58 @@ Test(placement_people, an_older_program_understands_what_it_knows) {
     placement_state_done(&old);
     buf_done(&bytes);
     buf_done(&again);
+}
+
+/* ---- certificates ---- */
+
+static void present(uint8_t uuid, uint64_t issued_s) {
+    struct placement_command command = {.kind = PLACEMENT_CERTIFICATE,
+                                        .certificate.issued_s = issued_s};
+    memset(command.certificate.uuid.bytes, uuid, 16);
+    cr_assert_eq(placement_command_version(&command), PLACEMENT_COMMAND_VERSION_OF(11));
+    cr_assert_eq(apply(&command).status, STATUS_OK);
+}
+
+/* At that cluster version, by a member that has got the state in a snapshot. */
+static bool is_refused(uint32_t version, const char *name, int64_t issued_s) {
+    struct buf snapshot = snapshot_of(&state);
+    struct placement_state restored;
+    struct retired_nodes retired = {0};
+    placement_state_init(&restored);
+    cr_assert_eq(placement_state_restore(&restored, slice_from_buf(&snapshot)), STATUS_OK);
+    restored.range_version = version;
+    placement_state_retired(&restored, &retired);
+    const bool refused = retired_nodes_have(&retired, slice_from_text(name), issued_s);
+    retired_nodes_done(&retired);
+    placement_state_done(&restored);
+    buf_done(&snapshot);
+    return refused;
+}
+
+Test(placement_people, certificates_retire_with_their_node_up_to_its_newest) {
+    cr_assert_eq(start_node(1, "oak", ""), STATUS_OK);
+    present(1, 200);
+    present(1, 100);
+    cr_expect(!is_refused(11, "oak", 200) && !is_refused(11, "1", 200));
+    cr_assert_eq(set_state(1, PLACEMENT_NODE_GONE), STATUS_OK);
+    cr_expect(is_refused(11, "oak", 200) && is_refused(11, "oak", 50) && is_refused(11, "1", 999));
+    cr_expect(!is_refused(11, "oak", 201) && !is_refused(11, "elm", 50));
+    cr_expect(!is_refused(10, "1", 200));
+
+    cr_assert_eq(start_node(2, "oak", ""), STATUS_OK);
+    present(2, 300);
+    cr_expect(is_refused(11, "oak", 200) && !is_refused(11, "oak", 300));
+    cr_assert_eq(set_state(2, PLACEMENT_NODE_GONE), STATUS_OK);
+    cr_expect(is_refused(11, "oak", 300));
+}
+
+Test(placement_people, a_certificate_that_a_remaining_node_presents_does_not_retire) {
+    cr_assert_eq(start_node(1, "oak", ""), STATUS_OK);
+    present(1, 200);
+    cr_assert_eq(set_state(1, PLACEMENT_NODE_GONE), STATUS_OK);
+    cr_assert_eq(start_node(2, "oak", ""), STATUS_OK);
+    present(2, 200);
+    cr_expect(!is_refused(11, "oak", 200));
+    present(2, 300);
+    cr_expect(is_refused(11, "oak", 200));
 }
