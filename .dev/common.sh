@@ -320,7 +320,7 @@ configure_comparable() {
 tested_build=release
 
 cluster_programs=(cmd/flotilla clients/c/libflotilla.so.1.0.0 tests/clients/c/{calls,driver,fields}
-    tests/backup/io/target_check examples/{transfer,reserve,seats})
+    tests/layers/backup/io/target_check examples/{transfer,reserve,seats})
 
 # What a test of real processes expects: the program, and the harness that starts it.
 cluster_test_environment() {

@@ -19,8 +19,8 @@ CODE = re.compile(r"`[^`]+`")
 LINK = re.compile(r"\]\(([^)\s]+)[^)]*\)|^\[[^\]]+\]: +(\S+)", re.M)
 HEADING = re.compile(r"^#+ +(.*)", re.M)
 FOLDERS = (".dev", "base", "bench", "clients", "cmd", "debian", "docs", "examples", "placement",
-           "backup", "etcd", "raft", "range", "router", "leases", "ledger", "rpc", "storage", "tests",
-           "txn", "program", "console", "server")
+           "layers", "raft", "range", "router", "leases", "rpc", "storage", "tests",
+           "txn", "program", "server")
 CITATION = re.compile(rf"""
     (?<![\w./$}}:-])                # not the tail of a longer path, nor one in another commit
     ( (?:{"|".join(map(re.escape, FOLDERS))})/[a-z_\d./-]*(?:README)?\.(?:md|c|h|py|sh|pml|proto)

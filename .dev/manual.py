@@ -31,8 +31,8 @@ SETTING_IN_COMMAND = re.compile(r"\bsettings\s+(?:get|set|reset) ([a-z][a-z_-]*)
 SETTINGS_IN_PROSE = re.compile(
     r"\bsettings?(?:\]\(\S+\))?((?:,?\s+(?:and\s+|or\s+)?`[a-z][a-z_-]*`)+)")
 UNITS = {"node-main", "placement-main", "backup-main"}  # flotilla setup composes these names
-SOURCES = ("base storage raft txn range router leases ledger placement rpc backup etcd clients/c "
-           "bench program console server cmd").split()
+SOURCES = ("base storage raft txn range router leases placement rpc layers clients/c "
+           "bench program server cmd").split()
 
 Flags = dict[str, set[str]]
 

@@ -21,8 +21,9 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 TESTS = ROOT / "tests"
 # Where the name in tests/ or tests/cluster/ is not that of the product's folder.
-UNIT_FOLDERS = {".dev": "dev", "dev": "dev", "server": "cmd", "console": "cmd", "program": "cmd"}
-CLUSTER_FOLDERS = {"cmd": "commands", "txn": "transactions", "console": "monitoring"}
+UNIT_FOLDERS = {".dev": "dev", "dev": "dev", "server": "cmd", "program": "cmd",
+                "layers/console": "cmd"}
+CLUSTER_FOLDERS = {"cmd": "commands", "txn": "transactions", "layers/console": "monitoring"}
 SUITE = re.compile(r"^(?:Parameterized)?Test\((?:[^,]*\*\w*, *)?(\w+),", re.MULTILINE)
 
 ENGINE_SUITES = {"memory_engine", "rocksdb_engine"}  # of ENGINE_TEST in tests/storage/harness.h
@@ -87,12 +88,15 @@ def lines_for(all_programs: list[Program], places: list[pathlib.Path]) -> list[s
 def candidates(path: pathlib.Path) -> list[list[pathlib.Path]]:
     """Where the path's tests may be, the narrowest first."""
     top, *rest = path.relative_to(ROOT).parts
+    if top == "layers" and rest:
+        top += "/" + rest.pop(0)
     if top == "tests":
         return [[place] for place in (path, *path.parents) if TESTS in place.parents] or [[TESTS]]
     folder = TESTS / UNIT_FOLDERS.get(top, top)
     namesakes = list(folder.rglob(f"{path.stem}_test.*")) if path.is_file() else []
     nearer = [[folder.joinpath(*rest[:depth])] for depth in range(len(rest), 0, -1)]
-    return [namesakes, *nearer, [folder, TESTS / "cluster" / CLUSTER_FOLDERS.get(top, top)]]
+    clusters = TESTS / "cluster" / CLUSTER_FOLDERS.get(top, top.removeprefix("layers/"))
+    return [namesakes, *nearer, [folder, clusters]]
 
 
 def places_of(all_programs: list[Program], name: str) -> list[pathlib.Path]:

@@ -25,7 +25,8 @@ static const struct access_row *rule_of(struct access_rows rules, struct slice k
     return NULL;
 }
 
-/* The end row of a pending transfer (ledger/rows/keys.h), which each of its later steps replaces.
+/* The end row of a pending transfer (layers/ledger/rows/keys.h), which each of its later steps
+ * replaces.
  */
 static bool is_end_of_transfer(struct slice key) {
     const struct slice suffix = SLICE_LITERAL("/end");

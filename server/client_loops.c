@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/prng.h"
-#include "etcd/server/gateway.h"
+#include "layers/etcd/server/gateway.h"
 #include "rpc/activity/service.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/security/login/login_service.h"

@@ -11,7 +11,7 @@
 
 #include "base/assert.h"
 #include "base/prng.h"
-#include "console/console.h"
+#include "layers/console/console.h"
 #include "placement/arrival.h"
 #include "placement/metrics.h"
 #include "placement/report/ignored.h"

@@ -5,9 +5,9 @@
 set -euo pipefail
 cd "${1:-$(dirname "$0")/..}"
 
-folders="base raft storage txn range router leases ledger placement rpc backup etcd clients bench program console server cmd"
+folders="base raft storage txn range router leases layers/ledger placement rpc layers/backup layers/etcd clients bench program layers/console server cmd"
 # Libraries inside of a folder, with dependencies of their own.
-inner_folders="raft/host ledger/files placement/plan backup/io etcd/kv etcd/lock etcd/server etcd/json etcd/import bench/etcd_client"
+inner_folders="raft/host layers/ledger/files placement/plan layers/backup/io layers/etcd/kv layers/etcd/lock layers/etcd/server layers/etcd/json layers/etcd/import bench/etcd_client"
 
 # What each folder may include besides itself.
 allowed_for() {
@@ -21,18 +21,18 @@ allowed_for() {
     placement) echo placement/plan raft raft/host txn storage base ;;
     range) echo raft raft/host txn storage base ;;
     router) echo range txn storage base ;;
-    rpc) echo range router leases ledger placement placement/plan raft raft/host txn storage base ;;
-    backup) echo ledger placement router range txn storage base ;;
-    leases | ledger | etcd) echo router range txn storage base ;;
-    ledger/files) echo ledger txn storage base ;;
-    backup/io) echo rpc backup "$(allowed_for rpc)" ;;
-    etcd/kv | etcd/lock) echo etcd leases router range txn storage base ;;
-    etcd/server | etcd/json) echo etcd etcd/kv etcd/lock etcd/server rpc "$(allowed_for rpc)" ;;
-    etcd/import) echo backup/io txn base ;;
-    clients) echo rpc range router leases ledger placement txn base ;;
+    rpc) echo range router leases layers/ledger placement placement/plan raft raft/host txn storage base ;;
+    layers/backup) echo layers/ledger placement router range txn storage base ;;
+    leases | layers/ledger | layers/etcd) echo router range txn storage base ;;
+    layers/ledger/files) echo layers/ledger txn storage base ;;
+    layers/backup/io) echo rpc layers/backup "$(allowed_for rpc)" ;;
+    layers/etcd/kv | layers/etcd/lock) echo layers/etcd leases router range txn storage base ;;
+    layers/etcd/server | layers/etcd/json) echo layers/etcd layers/etcd/kv layers/etcd/lock layers/etcd/server rpc "$(allowed_for rpc)" ;;
+    layers/etcd/import) echo layers/backup/io txn base ;;
+    clients) echo rpc range router leases layers/ledger placement txn base ;;
     program) echo clients rpc "$(allowed_for rpc)" ;;
-    console) echo program rpc "$(allowed_for rpc)" ;;
-    server) echo console program clients backup etcd etcd/server etcd/json rpc "$(allowed_for rpc)" ;;
+    layers/console) echo program rpc "$(allowed_for rpc)" ;;
+    server) echo layers/console program clients layers/backup layers/etcd layers/etcd/server layers/etcd/json rpc "$(allowed_for rpc)" ;;
     bench* | cmd | tests) echo "$folders $inner_folders" ;;
     esac
 }
@@ -47,18 +47,18 @@ range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
 declare -A orders=([router]="claims admission core coordinator expiring once watching . interactive"
     [router/coordinator]="wait batch commit ."
-    [backup]=". archive agent restore standby feed io"
+    [layers/backup]=". archive agent restore standby feed io"
     [placement]="plan state oracle view service . report driver")
 SOURCES_PER_FOLDER_MAX=32
 
 # Libraries that belong to one folder: a pattern of the header and who may include it.
 library_rules() {
     cat <<'RULES'
-^grpc/ rpc backup/io tests
-^protobuf-c/ rpc backup/io etcd/kv etcd/lock etcd/server etcd/json bench/etcd_client tests
-^curl/ backup/io etcd/import
-^librdkafka/ backup/io tests
-^zstd\.h$ backup
+^grpc/ rpc layers/backup/io tests
+^protobuf-c/ rpc layers/backup/io layers/etcd/kv layers/etcd/lock layers/etcd/server layers/etcd/json bench/etcd_client tests
+^curl/ layers/backup/io layers/etcd/import
+^librdkafka/ layers/backup/io tests
+^zstd\.h$ layers/backup
 ^google/ rpc tests
 ^microhttpd\.h$ rpc
 ^gnutls/ rpc
@@ -69,7 +69,7 @@ RULES
 }
 
 # Deterministic state machines are handed time, threads, disk and network; they fetch none of it.
-pure_folders="raft raft/host txn placement/plan backup leases etcd etcd/kv etcd/lock"
+pure_folders="raft raft/host txn placement/plan layers/backup leases layers/etcd layers/etcd/kv layers/etcd/lock"
 impure_headers='^(pthread|threads|time|unistd|fcntl|poll|signal|sys/.*|netinet/.*|arpa/.*)(\.h)?$|^base/(containers/mailbox|mutex)\.h$'
 
 libraries=$(library_rules)
@@ -86,6 +86,7 @@ contains() {
 # Sets `owner`: the folder or inner folder that a path belongs to.
 owner_of() { # path
     owner=${1%%/*}
+    [[ ! $1 =~ ^layers/[a-z]+ ]] || owner=${BASH_REMATCH[0]}
     local inner
     for inner in $inner_folders; do
         [[ $1 != "$inner"/* ]] || owner=$inner
@@ -96,14 +97,16 @@ check_own() { # file folder included
     local owner
     owner_of "$3"
     local first=$owner
-    if [[ $3 != */* ]]; then
+    if [[ $3 == etcd/*.pb-c.h ]]; then
+        [[ $2 =~ ^(layers/etcd|bench/etcd_client|rpc|tests) ]] || complain "$1" "$2/ must not include \"$3\""
+    elif [[ $3 != */* ]]; then
         # Files next to each other in tests/ may be named briefly; elsewhere paths start at the root.
         [[ $2 == tests || $2 == rpc* ]] || complain "$1" "\"$3\" must be named by its path from the root"
     elif contains "$folders $inner_folders tests" "$first"; then
         [[ $first == "$2" ]] || contains "$(allowed_for "$2")" "$first" ||
             complain "$1" "$2/ must not include \"$3\""
     else
-        contains "rpc backup/io etcd/server tests" "$2" || complain "$1" "\"$3\" is in no folder of this project"
+        contains "rpc layers/backup/io layers/etcd/server tests" "$2" || complain "$1" "\"$3\" is in no folder of this project"
     fi
 }
 

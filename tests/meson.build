@@ -9,7 +9,7 @@ memory_engine_dep = declare_dependency(dependencies: storage_dep,
 
 # Their target for backups.
 memory_objects_dep = declare_dependency(dependencies: base_dep,
-  link_with: static_library('memory_objects', 'backup/memory_objects.c', dependencies: base_dep,
+  link_with: static_library('memory_objects', 'layers/backup/memory_objects.c', dependencies: base_dep,
     implicit_include_directories: false, build_by_default: false))
 
 criterion_dep = dependency('criterion', required: get_option('tests'))
@@ -47,15 +47,16 @@ range_cluster_dep = declare_dependency(dependencies: [router_dep, memory_engine_
     dependencies: [range_dep, seeds_dep], build_by_default: false))
 
 # These start no thread, so the thread sanitizer has nothing to see; dev/dev_test.py checks that.
-without_threads = ['raft', 'txn', 'router', 'leases', 'ledger', 'placement', 'placement_sim', 'sim']
+without_threads = ['raft', 'txn', 'router', 'leases', 'layers/ledger', 'placement', 'placement_sim',
+                   'sim']
 threads_only = get_option('b_sanitize') == 'thread'
 left_out = threads_only ? without_threads : []
 
 # One test program per folder: tests/<folder>/*.c, run by `meson test`. Programs that are not
 # Criterion's are in the suite 'program': --filter selects them by name, not their tests.
 if criterion_dep.found()
-  foreach folder : ['base', 'storage', 'raft', 'txn', 'range', 'router', 'leases', 'ledger',
-                   'placement', 'rpc', 'backup', 'etcd', 'cmd']
+  foreach folder : ['base', 'storage', 'raft', 'txn', 'range', 'router', 'leases', 'layers/ledger',
+                   'placement', 'rpc', 'layers/backup', 'layers/etcd', 'cmd']
     if folder not in left_out
       subdir(folder)
     endif

@@ -19,7 +19,7 @@ file_of_etcd_test() { # name
     etcdctl) echo tests/cluster/etcd/etcdctl_test.py ;;
     kubernetes) echo bench/kubernetes/kubernetes_demo.py ;;
     python | node | clientv3 | patroni | kubeadm | seaweedfs | traefik)
-        echo "tests/etcd/programs/$1_test.py"
+        echo "tests/layers/etcd/programs/$1_test.py"
         ;;
     *) die "etcd-test: unknown argument '$1'; ./dev etcd-test --help lists the tests" ;;
     esac

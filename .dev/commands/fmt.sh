@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 c_files() {
-    find base raft storage txn range router leases ledger placement rpc backup etcd clients bench program console server cmd examples tests \
+    find base raft storage txn range router leases placement rpc layers clients bench program server cmd examples tests \
         -name '*.[ch]' | sort
 }
 

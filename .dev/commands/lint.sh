@@ -34,7 +34,7 @@ cppcheck_all() {
         --suppress=nullPointerRedundantCheck --suppress=arrayIndexOutOfBoundsCond --suppress=legacyUninitvar \
         --suppress=missingInclude --suppress=unmatchedSuppression --error-exitcode=1 -j "$(nproc)" \
         --template='{file}:{line}: {severity}: {message} [{id}]' -D__x86_64__ -D__linux__ \
-        -I . base raft storage txn range router leases ledger placement rpc backup etcd clients bench program console server cmd
+        -I . base raft storage txn range router leases placement rpc layers clients bench program server cmd
 }
 
 shellcheck_all() {

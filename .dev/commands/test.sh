@@ -138,7 +138,7 @@ With a PATH from the repository's root, it builds and runs only the tests of tha
 
     range/locks/lock_wait.c   its lock_wait_test.c; without one, the tests of its folder
     range/locks               tests/range/locks/; without that folder, tests/range/
-    backup                    tests/backup/ and tests/cluster/backup/
+    layers/backup             tests/layers/backup/ and tests/cluster/backup/
     a test, or a folder in tests/   those tests
 
 Without --ci, it leaves out the cluster tests that are marked `# Only in CI`, and says how many.

@@ -1,5 +1,6 @@
 /* What backups, feeds and restores ask of placement. Both sides need these types, and neither may
- * include the other: backup/control.h is the port, and placement/admin.h has the entry point.
+ * include the other: layers/backup/control.h is the port, and placement/admin.h has the entry
+ * point.
  *
  * A history hold keeps every range's safe point at or below its timestamp. Every request may be
  * sent again after an unknown outcome. */
@@ -37,7 +38,7 @@ struct history_hold {
     uint64_t ts;          /* reads at it, and the changes after it, stay possible */
     uint64_t progress_ts; /* the newest restorable moment, or a feed's resolved mark; 0: none yet */
     uint64_t lifetime_ms; /* it expires if `ts` stands still for so long; 0: the default */
-    struct slice note; /* the owner's own bytes; a feed's begin as backup/feed/definition.h says */
+    struct slice note;    /* the owner's own bytes */
     /* ---- set by placement ---- */
     uint64_t generation; /* rises with each new owner, also across a drop */
     uint64_t moved_ts;   /* when `ts` last rose, or its scan advanced */
@@ -55,7 +56,8 @@ static inline bool history_hold_is_dropped_feed(const struct history_hold *hold)
 }
 
 /* A feed that cannot go on ends its note so. Released programs take that for the scan of another
- * sink (backup/feed/definition.h), and ignore it. It only informs: the ranges refuse the feed. */
+ * sink (layers/backup/feed/definition.h), and ignore it. It only informs: the ranges refuse the
+ * feed. */
 #define HISTORY_HOLD_BROKEN_KEY "broken"
 static inline bool history_hold_is_broken_feed(const struct history_hold *hold) {
     const struct slice end = SLICE_LITERAL("\0\0\0\0\0\0\0\0\6" HISTORY_HOLD_BROKEN_KEY);

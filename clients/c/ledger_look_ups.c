@@ -2,7 +2,7 @@
 #include "clients/c/ledger.h"
 
 #include "base/numbers.h"
-#include "ledger/rows/totals.h"
+#include "layers/ledger/rows/totals.h"
 
 /* An import leaves only an account's past in doubt. */
 static bool is_certain(const struct ledger_account *account, uint64_t at) {

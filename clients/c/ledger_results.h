@@ -3,7 +3,7 @@
 #define FLOTILLA_CLIENTS_C_LEDGER_RESULTS_H
 
 #include "clients/c/internal.h"
-#include "ledger/ledger.h"
+#include "layers/ledger/ledger.h"
 
 /* NULL: it is none. */
 const struct flotilla_decline *library_ledger_decline(struct arena *arena,

@@ -2,8 +2,8 @@
 
 #include "base/memory.h"
 #include "base/prng.h"
+#include "layers/ledger/rows/catalog_requests.h"
 #include "leases/write.h"
-#include "ledger/rows/catalog_requests.h"
 #include "rpc/kv/leaders.h"
 #include "rpc/router/router_runtime.h"
 

@@ -21,8 +21,8 @@ FILES: dict[str, Writer] = {
     "clients/node/src/ledger/results.ts": for_typescript.module,
     "clients/python/flotilla/_ledger_enums.py": for_python.enums,
     "clients/python/flotilla/_ledger_results.py": for_python.functions,
-    "ledger/rows/enums.c": for_c.core_names,
-    "ledger/rows/enums.h": for_c.core_header,
+    "layers/ledger/rows/enums.c": for_c.core_names,
+    "layers/ledger/rows/enums.h": for_c.core_header,
 }
 # Of these, only the lines between two marks: the C library has one header, and pickles name the
 # module of a class.

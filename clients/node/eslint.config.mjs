@@ -5,9 +5,9 @@ import typescript from "typescript-eslint";
 
 export default typescript.config(
   js.configs.recommended,
-  { files: ["console/**"], languageOptions: { globals: globals.browser } },
+  { files: ["layers/console/**"], languageOptions: { globals: globals.browser } },
   {
-    ignores: ["console/**"],
+    ignores: ["layers/console/**"],
     languageOptions: { globals: globals.node },
     rules: { "max-len": ["error", 100] },
   },

@@ -7,8 +7,8 @@
 #include "base/numbers.h"
 #include "base/prng.h"
 #include "cmd/admin/admin_ask.h"
-#include "ledger/copier/copier.h"
-#include "ledger/rows/catalog.h"
+#include "layers/ledger/copier/copier.h"
+#include "layers/ledger/rows/catalog.h"
 #include "rpc/router/router_runtime.h"
 
 #define SEARCH_US UINT64_C(5000000)

@@ -1,5 +1,5 @@
 /* The part of `admin unsafe-recover` that names and pauses the ledgers that it tears
- * (ledger/copier/tears.h). Every function ends within seconds.
+ * (layers/ledger/copier/tears.h). Every function ends within seconds.
  *
  * A *bar* keeps the calls of ledgers out of the recovered ranges. Each node is told of it directly,
  * which is prompt, but lapses. From cluster version 11 it is also a setting, which outlasts this
@@ -12,7 +12,7 @@
 
 #include <stdio.h>
 
-#include "ledger/copier/tears.h"
+#include "layers/ledger/copier/tears.h"
 #include "program/maintenance.h"
 #include "range/unsafe_plan.h"
 

@@ -3,11 +3,11 @@
 
 #include <stdio.h>
 
-#include "backup/control.h"
-#include "backup/feed/definition.h"
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/moment.h"
+#include "layers/backup/control.h"
+#include "layers/backup/feed/definition.h"
 #include "program/key_form.h"
 #include "storage/mvcc.h"
 

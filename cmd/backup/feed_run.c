@@ -1,10 +1,6 @@
 /* `flotilla feed run`: a feed on real ports, and what it tells the user. */
 #include <inttypes.h>
 
-#include "backup/feed/feed.h"
-#include "backup/feed/files.h"
-#include "backup/io/sink/kafka.h"
-#include "backup/io/sink/output.h"
 #include "base/clock.h"
 #include "base/numbers.h"
 #include "base/prng.h"
@@ -13,7 +9,11 @@
 #include "cmd/cli/progress.h"
 #include "cmd/kv/kv.h"
 #include "cmd/moment.h"
-#include "ledger/rows/keys.h"
+#include "layers/backup/feed/feed.h"
+#include "layers/backup/feed/files.h"
+#include "layers/backup/io/sink/kafka.h"
+#include "layers/backup/io/sink/output.h"
+#include "layers/ledger/rows/keys.h"
 #include "program/key_form.h"
 
 #define COMMAND "feed run"

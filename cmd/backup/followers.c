@@ -1,8 +1,8 @@
 #include "cmd/backup/followers.h"
 
-#include "backup/agent/hold.h"
-#include "backup/feed/definition.h"
 #include "base/control/features.h"
+#include "layers/backup/agent/hold.h"
+#include "layers/backup/feed/definition.h"
 
 static bool may_lose(const struct range_unsafe_step *step, struct slice prefix) {
     return (step->verdict == RANGE_UNSAFE_FORCE || step->verdict == RANGE_UNSAFE_GAP) &&

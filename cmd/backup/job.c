@@ -5,10 +5,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "backup/io/control.h"
-#include "backup/io/target.h"
-#include "backup/io/url.h"
-#include "backup/retrying.h"
 #include "base/access/secret.h"
 #include "base/config/config_names.h"
 #include "base/config/config_text.h"
@@ -18,6 +14,10 @@
 #include "base/telemetry/log_output.h"
 #include "cmd/admin/admin.h"
 #include "cmd/backup/scratch.h"
+#include "layers/backup/io/control.h"
+#include "layers/backup/io/target.h"
+#include "layers/backup/io/url.h"
+#include "layers/backup/retrying.h"
 #include "program/dial.h"
 #include "program/output.h"
 #include "program/signals.h"

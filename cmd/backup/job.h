@@ -4,8 +4,8 @@
 #ifndef FLOTILLA_CMD_BACKUP_JOB_H
 #define FLOTILLA_CMD_BACKUP_JOB_H
 
-#include "backup/restore/restore.h"
 #include "cmd/backup/insecure_endpoint.h"
+#include "layers/backup/restore/restore.h"
 #include "program/common.h"
 #include "rpc/router/router_runtime.h"
 

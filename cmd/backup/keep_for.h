@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_CMD_BACKUP_KEEP_FOR_H
 #define FLOTILLA_CMD_BACKUP_KEEP_FOR_H
 
-#include "backup/agent/pruner.h"
+#include "layers/backup/agent/pruner.h"
 
 #define KEEP_FOR_FOREVER "forever"
 #define KEEP_FOR_HELP "a duration with its unit, such as 7d or 36h, or " KEEP_FOR_FOREVER

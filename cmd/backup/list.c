@@ -2,12 +2,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "backup/agent/hold.h"
 #include "base/memory.h"
 #include "base/table.h"
 #include "cmd/backup/upkeep.h"
 #include "cmd/cli/progress.h"
 #include "cmd/moment.h"
+#include "layers/backup/agent/hold.h"
 
 struct list_options {
     struct job_options job;

@@ -3,10 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "backup/feed/lines.h"
-#include "backup/restore/call.h"
 #include "cmd/backup/standby.h"
 #include "cmd/moment.h"
+#include "layers/backup/feed/lines.h"
+#include "layers/backup/restore/call.h"
 #include "txn/reserved.h"
 
 struct options {

@@ -1,8 +1,8 @@
 #include "cmd/backup/recorded.h"
 
-#include "backup/agent/hold.h"
 #include "base/assert.h"
 #include "cmd/moment.h"
+#include "layers/backup/agent/hold.h"
 
 #define RETRY_US 200000U
 

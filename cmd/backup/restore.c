@@ -1,5 +1,5 @@
 /* `flotilla restore`: the restore on real ports, and what it tells the user. */
-#include "backup/restore/restore.h"
+#include "layers/backup/restore/restore.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,7 +14,7 @@
 #include "cmd/backup/upkeep.h"
 #include "cmd/kv/kv.h"
 #include "cmd/moment.h"
-#include "ledger/rows/keys.h"
+#include "layers/ledger/rows/keys.h"
 
 struct restore_options {
     struct job_options job;

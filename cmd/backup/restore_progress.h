@@ -2,8 +2,8 @@
 #ifndef FLOTILLA_CMD_BACKUP_RESTORE_PROGRESS_H
 #define FLOTILLA_CMD_BACKUP_RESTORE_PROGRESS_H
 
-#include "backup/restore/restore.h"
 #include "cmd/cli/progress.h"
+#include "layers/backup/restore/restore.h"
 
 struct restore_progress {
     const char *command;

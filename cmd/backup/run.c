@@ -3,8 +3,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "backup/agent/agent.h"
-#include "backup/io/url.h"
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/telemetry/log_output.h"
@@ -13,6 +11,8 @@
 #include "cmd/backup/standby.h"
 #include "cmd/cli/progress.h"
 #include "cmd/moment.h"
+#include "layers/backup/agent/agent.h"
+#include "layers/backup/io/url.h"
 
 struct run_options {
     struct job_options job;

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_CMD_BACKUP_SCRATCH_H
 #define FLOTILLA_CMD_BACKUP_SCRATCH_H
 
-#include "backup/restore/restore.h"
+#include "layers/backup/restore/restore.h"
 
 struct scratch_file {
     struct backup_scratch port;

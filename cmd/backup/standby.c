@@ -6,12 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "backup/agent/agent.h"
 #include "base/telemetry/log_output.h"
 #include "cmd/backup/restore_progress.h"
 #include "cmd/backup/standby_advice.h"
 #include "cmd/backup/upkeep.h"
 #include "cmd/moment.h"
+#include "layers/backup/agent/agent.h"
 
 #define QUIET_US (BACKUP_AGENT_REST_US_MAX + 5000000U)
 

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_CMD_BACKUP_STANDBY_ADVICE_H
 #define FLOTILLA_CMD_BACKUP_STANDBY_ADVICE_H
 
-#include "backup/standby/standby.h"
+#include "layers/backup/standby/standby.h"
 
 #define STANDBY_FORCE_ADVICE                                                                    \
     "If the primary is lost, and the backup is lost or damaged for good, let `standby follow` " \

@@ -2,9 +2,9 @@
 
 #include <inttypes.h>
 
-#include "backup/agent/hold.h"
 #include "base/memory.h"
 #include "cmd/moment.h"
+#include "layers/backup/agent/hold.h"
 
 struct question {
     struct job *job;

@@ -2,8 +2,8 @@
 #ifndef FLOTILLA_CMD_BACKUP_UPKEEP_H
 #define FLOTILLA_CMD_BACKUP_UPKEEP_H
 
-#include "backup/archive/upkeep.h"
 #include "cmd/backup/job.h"
+#include "layers/backup/archive/upkeep.h"
 
 extern const struct command command_backup_list, command_backup_verify, command_backup_prune,
     command_backup_extract_placement;

@@ -1,9 +1,9 @@
-/* Runs the copier (ledger/copier/copier.h) in a command, and tells what it says. */
+/* Runs the copier (layers/ledger/copier/copier.h) in a command, and tells what it says. */
 #ifndef FLOTILLA_CMD_KV_COPYING_H
 #define FLOTILLA_CMD_KV_COPYING_H
 
 #include "cmd/kv/kv.h"
-#include "ledger/copier/copier.h"
+#include "layers/ledger/copier/copier.h"
 
 /* Zeroed, but for the first two and the owner's choices. It must not move. */
 struct kv_copying {

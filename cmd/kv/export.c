@@ -16,7 +16,7 @@
 #include "cmd/moment.h"
 #include "cmd/rows/export_file.h"
 #include "cmd/rows/json_row.h"
-#include "ledger/rows/copy.h"
+#include "layers/ledger/rows/copy.h"
 
 struct export_options {
     struct kv_options kv;

@@ -14,7 +14,7 @@
 #include "cmd/cli/progress.h"
 #include "cmd/kv/consent.h"
 #include "cmd/kv/import_overlap.h"
-#include "etcd/import/source.h"
+#include "layers/etcd/import/source.h"
 #include "leases/leases.h"
 #include "program/password.h"
 #include "rpc/router/router_runtime.h"

@@ -6,7 +6,7 @@
 #include "clients/c/retry.h"
 #include "cmd/ledger/watched_history.h"
 #include "cmd/moment.h"
-#include "ledger/rows/marker.h"
+#include "layers/ledger/rows/marker.h"
 #include "txn/journal/entry.h"
 #include "txn/safeguards.h"
 

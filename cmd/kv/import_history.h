@@ -1,6 +1,6 @@
-/* The part of `flotilla import` that keeps the statements of journals (ledger/rows/copy.h), and
- * hands whole ledgers to the copier. Functions that return an exit code have said why, unless it is
- * CMD_OK. */
+/* The part of `flotilla import` that keeps the statements of journals (layers/ledger/rows/copy.h),
+ * and hands whole ledgers to the copier. Functions that return an exit code have said why, unless
+ * it is CMD_OK. */
 #ifndef FLOTILLA_CMD_KV_IMPORT_HISTORY_H
 #define FLOTILLA_CMD_KV_IMPORT_HISTORY_H
 

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "clients/c/piece.h"
 #include "clients/c/retry.h"
-#include "ledger/rows/copy.h"
+#include "layers/ledger/rows/copy.h"
 
 struct comparison {
     struct kv_session *session;

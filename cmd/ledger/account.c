@@ -4,7 +4,7 @@
 #include "cmd/ledger/listing.h"
 #include "cmd/ledger/print.h"
 #include "cmd/moment.h"
-#include "ledger/rows/json.h"
+#include "layers/ledger/rows/json.h"
 
 struct account_options {
     struct kv_options kv;

@@ -1,4 +1,5 @@
-/* `flotilla ledger archive`: its options, its messages, and a port for ledger/jobs/archiver.h. */
+/* `flotilla ledger archive`: its options, its messages, and a port for
+ * layers/ledger/jobs/archiver.h. */
 #include <inttypes.h>
 
 #include "clients/c/retry.h"
@@ -8,7 +9,7 @@
 #include "cmd/ledger/archive_files.h"
 #include "cmd/ledger/group.h"
 #include "cmd/moment.h"
-#include "ledger/jobs/archiver.h"
+#include "layers/ledger/jobs/archiver.h"
 #include "router/reply_text.h"
 
 #define COMMAND "ledger archive"

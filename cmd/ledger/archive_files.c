@@ -3,11 +3,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "backup/archive/sealed_file.h"
-#include "backup/io/url.h"
 #include "base/config/config_text.h"
 #include "base/prng.h"
 #include "cmd/rows/json_row.h"
+#include "layers/backup/archive/sealed_file.h"
+#include "layers/backup/io/url.h"
 
 #define TICK_US 50000U
 

@@ -1,15 +1,15 @@
 /* The files of `flotilla ledger archive`, in a directory or a bucket. Each is an export
  * (rows/export_frame.h) with the name RUN-NUMBER.jsonl, where RUN is the version at which the
- * command began. With a key it is sealed (backup/archive/sealed_file.h), and its name ends with
- * .jsonl.enc. Functions that return an exit code have said why, unless it is CMD_OK. */
+ * command began. With a key it is sealed (layers/backup/archive/sealed_file.h), and its name ends
+ * with .jsonl.enc. Functions that return an exit code have said why, unless it is CMD_OK. */
 #ifndef FLOTILLA_CMD_LEDGER_ARCHIVE_FILES_H
 #define FLOTILLA_CMD_LEDGER_ARCHIVE_FILES_H
 
-#include "backup/archive/key.h"
-#include "backup/io/target.h"
-#include "backup/retrying.h"
 #include "cmd/ledger/session.h"
 #include "cmd/rows/export_frame.h"
+#include "layers/backup/archive/key.h"
+#include "layers/backup/io/target.h"
+#include "layers/backup/retrying.h"
 #include "router/statement.h"
 
 /* A zeroed one can be closed. */

@@ -1,7 +1,7 @@
 /* `flotilla ledger changes`: an account's history. */
 #include "cmd/ledger/group.h"
 #include "cmd/ledger/listing.h"
-#include "ledger/rows/json.h"
+#include "layers/ledger/rows/json.h"
 
 struct changes_options {
     struct kv_options kv;

@@ -1,5 +1,5 @@
 /* `flotilla ledger check`: scans a ledger at one snapshot, and feeds the rows to ledger/check/. */
-#include "ledger/check/check.h"
+#include "layers/ledger/check/check.h"
 
 #include <inttypes.h>
 

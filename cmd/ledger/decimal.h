@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_CMD_LEDGER_DECIMAL_H
 #define FLOTILLA_CMD_LEDGER_DECIMAL_H
 
-#include "ledger/limits.h"
+#include "layers/ledger/limits.h"
 
 enum ledger_decimal_result {
     LEDGER_DECIMAL_OK,

@@ -6,7 +6,7 @@
 #include "cmd/ledger/print.h"
 #include "cmd/ledger/scales.h"
 #include "cmd/moment.h"
-#include "ledger/rows/json.h"
+#include "layers/ledger/rows/json.h"
 
 struct entries_options {
     struct kv_options kv;

@@ -17,7 +17,7 @@
 #include "cmd/ledger/pause.h"
 #include "cmd/ledger/watched_history.h"
 #include "cmd/rows/export_ledgers.h"
-#include "ledger/rows/marker.h"
+#include "layers/ledger/rows/marker.h"
 
 #define PART_ROWS 5000U /* the copier can renew its marker between two parts of an export */
 

@@ -5,7 +5,7 @@
 #include "base/printable.h"
 #include "base/table.h"
 #include "cmd/kv/kv.h"
-#include "ledger/rows/keys.h"
+#include "layers/ledger/rows/keys.h"
 
 /* Whoever prints the result adds the escapes that `shown` has. */
 static void append_readable(struct buf *out, struct slice id, const struct buf *shown) {

@@ -5,7 +5,7 @@
 #include "cmd/ledger/decimal.h"
 #include "cmd/ledger/id_text.h"
 #include "cmd/moment.h"
-#include "ledger/rows/json.h"
+#include "layers/ledger/rows/json.h"
 
 /* At a terminal, a longer list begins anew with its header. */
 #define ALIGNED_ROWS_MAX 5000U

@@ -11,7 +11,7 @@
 #include "cmd/ledger/listing.h"
 #include "cmd/ledger/print.h"
 #include "cmd/ledger/scales.h"
-#include "ledger/rows/json.h"
+#include "layers/ledger/rows/json.h"
 
 #define PIECE_BYTES_MAX (IMPORT_SORTER_RECORD_BYTES_MAX / 2)
 #define SORT_MEMORY_BYTES (32U << 20)

@@ -2,7 +2,7 @@
 
 #include "cmd/ledger/id_text.h"
 #include "cmd/moment.h"
-#include "ledger/rows/json.h"
+#include "layers/ledger/rows/json.h"
 
 /* ---- text ---- */
 

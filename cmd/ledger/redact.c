@@ -1,4 +1,5 @@
-/* `flotilla ledger redact` asks for one step after the other. ledger/calls/redact.c makes them. */
+/* `flotilla ledger redact` asks for one step after the other. layers/ledger/calls/redact.c makes
+ * them. */
 #include <inttypes.h>
 
 #include "cmd/ledger/group.h"

@@ -2,8 +2,8 @@
 
 #include "base/numbers.h"
 #include "clients/c/retry.h"
-#include "ledger/rows/keys.h"
-#include "ledger/rows/marker.h"
+#include "layers/ledger/rows/keys.h"
+#include "layers/ledger/rows/marker.h"
 #include "storage/mvcc.h"
 
 #define PROBE_US 1000000U

@@ -5,7 +5,7 @@
 #include "cmd/ledger/listing.h"
 #include "cmd/ledger/print.h"
 #include "cmd/moment.h"
-#include "ledger/rows/json.h"
+#include "layers/ledger/rows/json.h"
 #include "storage/mvcc.h"
 
 struct show_options {

@@ -5,7 +5,7 @@
 #include "cmd/ledger/group.h"
 #include "cmd/ledger/listing.h"
 #include "cmd/ledger/print.h"
-#include "ledger/rows/json.h"
+#include "layers/ledger/rows/json.h"
 
 struct trial_options {
     struct kv_options kv;

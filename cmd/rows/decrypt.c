@@ -4,8 +4,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "backup/archive/sealed_file.h"
 #include "cmd/backup/job.h"
+#include "layers/backup/archive/sealed_file.h"
 
 static const char *describe(enum status status) {
     if (status == STATUS_INVALID) return "is not encrypted; leave out --key-file for this file";

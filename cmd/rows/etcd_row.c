@@ -3,7 +3,7 @@
 #include <ctype.h>
 
 #include "base/text/byte_order_mark.h"
-#include "etcd/import/answers.h"
+#include "layers/etcd/import/answers.h"
 
 static const cJSON *member(const cJSON *object, const char *name) {
     return cJSON_GetObjectItemCaseSensitive(object, name);

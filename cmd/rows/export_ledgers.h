@@ -1,11 +1,11 @@
-/* The ledgers of a checked export, as a source for the copier (ledger/copier/copier.h). It reads
- * the file without moving its position. */
+/* The ledgers of a checked export, as a source for the copier (layers/ledger/copier/copier.h). It
+ * reads the file without moving its position. */
 #ifndef FLOTILLA_CMD_ROWS_EXPORT_LEDGERS_H
 #define FLOTILLA_CMD_ROWS_EXPORT_LEDGERS_H
 
 #include "base/containers/hashmap.h"
 #include "cmd/rows/export_check.h"
-#include "ledger/copier/copier.h"
+#include "layers/ledger/copier/copier.h"
 
 /* One run of ascending rows. Entries alone, as an archive has them, are no ledger. */
 struct export_ledger {

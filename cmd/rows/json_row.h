@@ -5,7 +5,7 @@
  *
  * Bytes that are no UTF-8, or have a zero, stand in hexadecimal under <name>_hex. A whole
  * number may stand for the text of its digits. Entries of journals and rows of ledgers also have
- * their "version" (ledger/rows/copy.h). */
+ * their "version" (layers/ledger/rows/copy.h). */
 #ifndef FLOTILLA_CMD_JSON_ROW_H
 #define FLOTILLA_CMD_JSON_ROW_H
 

@@ -2,7 +2,7 @@
 
 #include <ctype.h>
 
-#include "etcd/import/answers.h"
+#include "layers/etcd/import/answers.h"
 
 #define OID_FORM "xxxxxxxxxxxxxxxxxxxxxxxx"
 #define UUID_FORM "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"

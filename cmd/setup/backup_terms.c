@@ -2,9 +2,9 @@
 #include <openssl/sha.h>
 #include <stdio.h>
 
-#include "backup/archive/key.h"
 #include "cmd/backup/keep_for.h"
 #include "cmd/setup/setup.h"
+#include "layers/backup/archive/key.h"
 #include "rpc/security/tls/pem.h"
 
 /* In operator/. A folder of 0.5.0 or earlier lacks it, and so its backups are not pruned. */

@@ -9,9 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "backup/io/url.h"
 #include "base/assert.h"
 #include "cmd/setup/setup.h"
+#include "layers/backup/io/url.h"
 #include "rpc/security/tls/pem.h"
 
 #define YEAR_S (INT64_C(365) * 86400)

@@ -10,10 +10,10 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 
-#include "backup/io/url.h"
 #include "base/address.h"
 #include "cmd/backup/insecure_endpoint.h"
 #include "cmd/backup/keep_for.h"
+#include "layers/backup/io/url.h"
 #include "program/common.h"
 #include "rpc/security/tls/loopback.h"
 #include "rpc/security/tls/pem.h"

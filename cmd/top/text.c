@@ -8,7 +8,7 @@
 #include "base/printable.h"
 #include "base/telemetry/key_counts.h"
 #include "base/tuple.h"
-#include "console/parameters.h"
+#include "layers/console/parameters.h"
 #include "range/protocol/key_group.h"
 
 #define ESCAPE_BYTES 4 /* \xHH */

@@ -22,7 +22,7 @@ static bool is_of_backup(const struct history_hold *hold) {
     return hold->kind != HISTORY_HOLD_FEED && !history_hold_is_of_scan(hold);
 }
 
-/* A backup's note is above the timestamps of all its manifests (backup/agent/keeper.h). */
+/* A backup's note is above the timestamps of all its manifests (layers/backup/agent/keeper.h). */
 static uint64_t noted_ts(const struct history_hold *hold) {
     return backup_note_decode(hold->note).ts;
 }

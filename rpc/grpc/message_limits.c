@@ -10,7 +10,7 @@
 #include "flotilla/v1/metrics.pb-c.h"
 #include "flotilla/v1/node.pb-c.h"
 #include "flotilla/v1/placement.pb-c.h"
-#include "ledger/limits.h"
+#include "layers/ledger/limits.h"
 #include "placement/limits.h"
 #include "placement/view/gateways.h"
 #include "range/activity.h"

@@ -1,6 +1,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
-#include "ledger/rows/catalog_requests.h"
+#include "layers/ledger/rows/catalog_requests.h"
 #include "range/audit_rules.h"
 #include "range/permissions.h"
 #include "rpc/kv/kv_messages.h"

@@ -2,8 +2,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "layers/ledger/rows/catalog_requests.h"
 #include "leases/write.h"
-#include "ledger/rows/catalog_requests.h"
 #include "rpc/kv/service_internal.h"
 #include "rpc/security/tls/tls.h"
 #include "txn/status_probe.h"

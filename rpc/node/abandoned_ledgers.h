@@ -1,5 +1,6 @@
-/* Counts the ledgers whose marker's command has died (ledger/rows/marker.h), for an alert. The node
- * searches the ranges that it leads every few seconds, as for the status (paused_ledgers.h).
+/* Counts the ledgers whose marker's command has died (layers/ledger/rows/marker.h), for an alert.
+ * The node searches the ranges that it leads every few seconds, as for the status
+ * (paused_ledgers.h).
  *
  * Its wall clock may differ from the oracle. So a marker's age is the time for which the node has
  * seen the same version.

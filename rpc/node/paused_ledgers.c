@@ -1,7 +1,7 @@
 #include "rpc/node/paused_ledgers.h"
 
 #include "base/memory.h"
-#include "ledger/rows/marker.h"
+#include "layers/ledger/rows/marker.h"
 #include "rpc/grpc/message.h"
 #include "storage/mvcc.h"
 #include "txn/limits.h"

@@ -1,6 +1,6 @@
-/* The markers (ledger/rows/marker.h) in the ranges that a node leads, for the status. The node
- * seeks once for each ledger, in its own replicas, so that no range wakes up. A call of Node/Status
- * does a bounded part of that.
+/* The markers (layers/ledger/rows/marker.h) in the ranges that a node leads, for the status. The
+ * node seeks once for each ledger, in its own replicas, so that no range wakes up. A call of
+ * Node/Status does a bounded part of that.
  *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_NODE_PAUSED_LEDGERS_H

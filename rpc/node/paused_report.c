@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "flotilla/v1/node.pb-c.h"
-#include "ledger/rows/marker.h"
+#include "layers/ledger/rows/marker.h"
 #include "rpc/grpc/message.h"
 #include "storage/mvcc.h"
 

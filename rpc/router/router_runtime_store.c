@@ -1,9 +1,9 @@
 /* A node's own router: it asks the store directly, and ends what dead routers have left there. */
 #include "base/assert.h"
 #include "base/telemetry/process.h"
+#include "layers/ledger/jobs/expirer.h"
 #include "leases/reaper.h"
 #include "leases/sweeper.h"
-#include "ledger/jobs/expirer.h"
 #include "router/record_gc.h"
 #include "rpc/router/node_client.h"
 #include "rpc/router/router_runtime_internal.h"

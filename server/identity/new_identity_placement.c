@@ -6,7 +6,7 @@
  * read a feed's note. Deleting any of these would not have that property. */
 #include "server/identity/new_identity.h"
 
-#include "backup/feed/definition.h"
+#include "layers/backup/feed/definition.h"
 #include "placement/driver.h"
 #include "raft/message_codec.h"
 

@@ -5,10 +5,10 @@
 #include "base/memory.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/top/top.h"
-#include "console/budget.h"
-#include "console/cluster.h"
-#include "console/history.h"
-#include "console/routers.h"
+#include "layers/console/budget.h"
+#include "layers/console/cluster.h"
+#include "layers/console/history.h"
+#include "layers/console/routers.h"
 
 static struct console_history *history;
 static struct console_selection selection;

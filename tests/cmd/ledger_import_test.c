@@ -12,9 +12,9 @@
 #include "base/text/text.h"
 #include "cmd/ledger/import/sorter.h"
 #include "cmd/moment.h"
-#include "ledger/files/date.h"
-#include "ledger/files/number.h"
-#include "ledger/files/reader.h"
+#include "layers/ledger/files/date.h"
+#include "layers/ledger/files/number.h"
+#include "layers/ledger/files/reader.h"
 #include "storage/mvcc.h"
 
 /* ---- amounts ---- */

@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "cmd/top/top.h"
-#include "console/cluster.h"
+#include "layers/console/cluster.h"
 #include "placement/driver.h"
 #include "tests/placement/harness/group.h"
 #include "tests/placement/harness/shapes.h"

@@ -7,8 +7,8 @@ import tempfile
 import unittest
 
 CHECK = pathlib.Path(__file__).resolve().parents[1] / "layering.sh"
-TOP = ("base raft storage txn range router leases ledger placement rpc backup etcd clients "
-       "bench program console server cmd tests").split()
+TOP = ("base raft storage txn range router leases layers/ledger placement rpc layers/backup "
+       "layers/etcd clients bench program layers/console server cmd tests").split()
 
 
 def check(files):
@@ -43,11 +43,11 @@ class Layering(unittest.TestCase):
                 ("router/coordinator/commit/a.c", "router/coordinator/batch/batch.h", True),
                 ("router/coordinator/wait/a.c", "router/coordinator/batch/batch.h", False),
                 ("placement/state/a.c", "placement/view/view.h", False),
-                ("rpc/a.c", "backup/objects.h", False),
-                ("etcd/kv/a.c", "rpc/grpc/loop.h", False),
+                ("rpc/a.c", "layers/backup/objects.h", False),
+                ("layers/etcd/kv/a.c", "rpc/grpc/loop.h", False),
                 ("server/a.c", "program/signals.h", True),
                 ("server/a.c", "cmd/commands.h", False),
-                ("console/a.c", "cmd/commands.h", False),
+                ("layers/console/a.c", "cmd/commands.h", False),
                 ("program/a.c", "cmd/commands.h", False),
                 ("program/a.c", "server/daemon.h", False),
                 ("txn/a.c", "range/store.h", False)):

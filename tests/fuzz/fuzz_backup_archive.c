@@ -1,9 +1,9 @@
 /* Any bytes as a key file, a name, a manifest and a piece of a backup. They are also tried as the
  * contents of sealed blocks, because a fuzzer does not get past checksums. */
-#include "backup/archive/piece.h"
-#include "backup/archive/state.h"
 #include "base/assert.h"
-#include "tests/backup/memory_objects.h"
+#include "layers/backup/archive/piece.h"
+#include "layers/backup/archive/state.h"
+#include "tests/layers/backup/memory_objects.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

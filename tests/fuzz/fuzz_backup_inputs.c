@@ -1,13 +1,13 @@
 /* What targets and feeds read from outside: URLs, settings, S3's replies, notes and headers. */
-#include "backup/archive/sealed_file.h"
-#include "backup/feed/definition.h"
-#include "backup/feed/files.h"
-#include "backup/io/target/s3_credentials.h"
-#include "backup/io/target/s3_profile.h"
-#include "backup/io/target/s3_refusal.h"
-#include "backup/io/target/s3_reply.h"
-#include "backup/io/url.h"
 #include "base/assert.h"
+#include "layers/backup/archive/sealed_file.h"
+#include "layers/backup/feed/definition.h"
+#include "layers/backup/feed/files.h"
+#include "layers/backup/io/target/s3_credentials.h"
+#include "layers/backup/io/target/s3_profile.h"
+#include "layers/backup/io/target/s3_refusal.h"
+#include "layers/backup/io/target/s3_reply.h"
+#include "layers/backup/io/url.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
  * as a key: what an answer shows of them reads back as the same. */
 #include "base/assert.h"
 #include "base/json.h"
-#include "console/parameters.h"
+#include "layers/console/parameters.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

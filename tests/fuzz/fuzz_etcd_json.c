@@ -1,7 +1,7 @@
 /* Any bytes as the JSON of a Txn: it is refused with a reason, or survives a round trip. */
 #include "base/assert.h"
-#include "etcd/json/codec.h"
 #include "etcd/kv.pb-c.h"
+#include "layers/etcd/json/codec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,9 +2,9 @@
  * Byte 0 chooses the method, the bits of byte 1 the store's answers, and the rest is the message.
  */
 #include "base/assert.h"
-#include "etcd/lock/lock.h"
+#include "layers/etcd/lock/lock.h"
 #include "rpc/grpc/message.h"
-#include "tests/etcd/kv/mock.h"
+#include "tests/layers/etcd/kv/mock.h"
 
 #define KV_METHODS 5U
 

@@ -1,6 +1,6 @@
 /* The answers of an etcd that is imported. */
 #include "base/assert.h"
-#include "etcd/import/answers.h"
+#include "layers/etcd/import/answers.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

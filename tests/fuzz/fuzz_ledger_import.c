@@ -4,10 +4,10 @@
 
 #include "base/assert.h"
 #include "base/text/text.h"
-#include "ledger/files/date.h"
-#include "ledger/files/number.h"
-#include "ledger/files/reader.h"
-#include "ledger/rows/rows.h"
+#include "layers/ledger/files/date.h"
+#include "layers/ledger/files/number.h"
+#include "layers/ledger/files/reader.h"
+#include "layers/ledger/rows/rows.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

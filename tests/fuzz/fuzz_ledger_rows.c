@@ -1,13 +1,13 @@
 /* Any bytes as a key or a value of a ledger. Keys, terms and notes have one form each. What a
  * record or an end says survives being written again. */
 #include "base/assert.h"
-#include "ledger/calls/authorization.h"
-#include "ledger/calls/cursor.h"
-#include "ledger/rows/catalog.h"
-#include "ledger/rows/imports.h"
-#include "ledger/rows/marker.h"
-#include "ledger/rows/rows.h"
-#include "ledger/rows/traces.h"
+#include "layers/ledger/calls/authorization.h"
+#include "layers/ledger/calls/cursor.h"
+#include "layers/ledger/rows/catalog.h"
+#include "layers/ledger/rows/imports.h"
+#include "layers/ledger/rows/marker.h"
+#include "layers/ledger/rows/rows.h"
+#include "layers/ledger/rows/traces.h"
 #include "txn/reserved.h"
 
 static void try_imports(struct arena *arena, struct slice bytes) {

@@ -13,7 +13,7 @@ fuzz_targets = [
   ['control', [base_dep]],
   ['decimal', [cmd_dep]],
   ['decoder', [base_dep]],
-  ['etcd_requests', [etcd_kv_dep, etcd_lock_dep, rpc_dep], files('../etcd/kv/mock.c')],
+  ['etcd_requests', [etcd_kv_dep, etcd_lock_dep, rpc_dep], files('../layers/etcd/kv/mock.c')],
   ['etcd_source', [etcd_import_dep]],
   ['etcd_json', [etcd_json_dep], [etcd_generated[1]], rpc_proto_inc],
   ['header_limit', [rpc_dep]],

@@ -1,4 +1,4 @@
-/* Amounts that a ledger chooses (ledger/calls/chooser.c). Two purchases take PRICE from promotional
+/* Amounts that a ledger chooses (layers/ledger/calls/chooser.c). Two purchases take PRICE from promotional
  * credit first, and the rest from cash, while other transfers change both accounts without end.
  *
  * A write that is done is one step, as escrow.pml and transactions.pml justify. A write with

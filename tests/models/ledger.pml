@@ -1,4 +1,4 @@
-/* Calls of a ledger race for one account (ledger/calls/transfer.c, void.c, accounts.c). The other leg of
+/* Calls of a ledger race for one account (layers/ledger/calls/transfer.c, void.c, accounts.c). The other leg of
  * each transfer is the outside world's. A read is one snapshot, and a write is atomic. A write that
  * is refused names any one of its reasons, since each range judges only its own part.
  *

@@ -1,4 +1,4 @@
-/* A switch of sites (backup/standby/, backup/archive/following/handover.c,
+/* A switch of sites (backup/standby/, layers/backup/archive/following/handover.c,
  * placement/state/roles.c), and the advice of its commands (cmd/backup/standby_advice.c).
  *
  * An operator runs a command at each site at once, and may interrupt either between any two steps.

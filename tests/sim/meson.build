@@ -56,7 +56,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'ledger/requests.c',
   'ledger/run.c',
   'ledger/verdict.c',
-  '../ledger/snapshot.c',
+  '../layers/ledger/snapshot.c',
   'faults/copies.c',
   'faults/crash_points.c',
   'faults/detours.c',

@@ -21,7 +21,8 @@ import time
 
 from schemata import Schemata
 
-CORE = ["storage", "raft", "txn", "range", "router", "leases", "placement", "backup", "etcd"]
+CORE = ["storage", "raft", "txn", "range", "router", "leases", "placement", "layers/backup",
+        "layers/etcd"]
 OUT = pathlib.Path("build/sweep")
 RULES = """builddir = build/sweep
 rule cc

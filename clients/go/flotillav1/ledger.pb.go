@@ -2087,7 +2087,7 @@ type ImportTransfersRequest struct {
 	// See CHANGE IDS above. It belongs to the ledger. A dry run has none.
 	ChangeId string `protobuf:"bytes,4,opt,name=change_id,json=changeId,proto3" json:"change_id,omitempty"`
 	// The rest is for `flotilla ledger import`, and needs cluster version 10. Programs leave it out.
-	// ledger/rows/imports.h has the formats. The call is INVALID if a discard has ended this draft.
+	// layers/ledger/rows/imports.h has the formats. The call is INVALID if a discard has ended this draft.
 	Draft uint64 `protobuf:"varint,5,opt,name=draft,proto3" json:"draft,omitempty"`
 	// In a call without transfers: the trace of an import that begins.
 	Begins []byte `protobuf:"bytes,6,opt,name=begins,proto3" json:"begins,omitempty"`

@@ -14,7 +14,7 @@
 #include "base/numbers.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/erase/erase.h"
-#include "ledger/rows/keys.h"
+#include "layers/ledger/rows/keys.h"
 #include "program/common.h"
 
 struct place {

@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "cmd/ledger/import/choices.h"
-#include "ledger/files/scan.h"
+#include "layers/ledger/files/scan.h"
 
 /* The rows whose value in one column casts doubt on the reading. */
 struct doubt {

@@ -16,7 +16,7 @@
 #include "cmd/ledger/import/decisions.h"
 #include "cmd/ledger/import/job.h"
 #include "cmd/moment.h"
-#include "ledger/files/scan.h"
+#include "layers/ledger/files/scan.h"
 
 #define SORTER_MEMORY_BYTES (32U << 20)
 #define FILES_MAX 2000U

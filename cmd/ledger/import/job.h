@@ -18,9 +18,9 @@
 #include "base/containers/hashmap.h"
 #include "cmd/ledger/import/sorter.h"
 #include "cmd/ledger/session.h"
-#include "ledger/files/date.h"
-#include "ledger/files/number.h"
-#include "ledger/files/reader.h"
+#include "layers/ledger/files/date.h"
+#include "layers/ledger/files/number.h"
+#include "layers/ledger/files/reader.h"
 
 /* For "%.*s". */
 #define IMPORT_TEXT(slice) (int)(slice).len, (slice).len > 0 ? (const char *)(slice).data : ""

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "cmd/ledger/import/job.h"
-#include "ledger/calls/validate.h"
+#include "layers/ledger/calls/validate.h"
 
 struct join {
     struct import_job *job;

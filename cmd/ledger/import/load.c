@@ -11,7 +11,7 @@
 #include "cmd/kv/copying.h"
 #include "cmd/kv/steps.h"
 #include "cmd/ledger/import/load_rows.h"
-#include "ledger/rows/marker.h"
+#include "layers/ledger/rows/marker.h"
 
 #define LOAD_TRANSFERS_MIN 2000U /* fewer are not worth a pause of the ledger */
 #define BATCH_ROWS 2500U         /* about half of what a full call writes */

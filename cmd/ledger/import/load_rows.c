@@ -4,8 +4,8 @@
 
 #include "base/memory.h"
 #include "cmd/cli/progress.h"
-#include "ledger/calls/past.h"
-#include "ledger/calls/validate.h"
+#include "layers/ledger/calls/past.h"
+#include "layers/ledger/calls/validate.h"
 
 #define SORTER_MEMORY_BYTES (32U << 20)
 #define KEY_END SLICE_LITERAL("\0\0")

@@ -3,7 +3,7 @@
 #define FLOTILLA_CMD_LEDGER_IMPORT_LOAD_ROWS_H
 
 #include "cmd/ledger/import/job.h"
-#include "ledger/copier/copier.h"
+#include "layers/ledger/copier/copier.h"
 
 /* A zeroed one is valid. */
 struct import_rows {

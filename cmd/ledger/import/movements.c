@@ -11,7 +11,7 @@
 #include "base/numbers.h"
 #include "cmd/ledger/import/choices.h"
 #include "cmd/ledger/import/summaries.h"
-#include "ledger/files/scan.h"
+#include "layers/ledger/files/scan.h"
 
 #define SHOWN_BYTES_MAX 60U
 #define REMARKS_SHOWN_MAX 20U

@@ -4,7 +4,7 @@
 #include "cmd/ledger/bounds.h"
 #include "cmd/ledger/import/job.h"
 #include "cmd/moment.h"
-#include "ledger/files/scan.h"
+#include "layers/ledger/files/scan.h"
 #include "storage/mvcc.h"
 
 #define DAY_BYTES 10

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
-#include "ledger/files/scan.h"
+#include "layers/ledger/files/scan.h"
 
 static const char total[] = "a closing balance or a total";
 

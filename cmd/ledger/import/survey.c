@@ -5,7 +5,7 @@
 
 #include "cmd/ledger/import/clues.h"
 #include "cmd/ledger/import/job.h"
-#include "ledger/files/scan.h"
+#include "layers/ledger/files/scan.h"
 
 #define ORDERS 3U
 #define SPREADSHEET_DIGITS 15U

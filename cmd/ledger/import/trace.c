@@ -1,5 +1,5 @@
-/* Keeps the trace of a run that goes by calls (ledger/rows/imports.h). A cluster before version 10
- * tells no draft, and gets no trace.
+/* Keeps the trace of a run that goes by calls (layers/ledger/rows/imports.h). A cluster before
+ * version 10 tells no draft, and gets no trace.
  *
  * A run *covers* a trace if it has the same transfers in the same order. It may have more before
  * and after them, as the next of a nightly job's overlapping files does. */
@@ -7,8 +7,8 @@
 #include "base/memory.h"
 #include "clients/c/retry.h"
 #include "cmd/ledger/import/job.h"
-#include "ledger/calls/validate.h"
-#include "ledger/rows/imports.h"
+#include "layers/ledger/calls/validate.h"
+#include "layers/ledger/rows/imports.h"
 
 #define LOOK_US 200000U
 

@@ -5,7 +5,7 @@
 #include "base/numbers.h"
 #include "cmd/ledger/decimal.h"
 #include "cmd/ledger/import/job.h"
-#include "ledger/calls/validate.h"
+#include "layers/ledger/calls/validate.h"
 
 #define GROUP_ROWS_MAX 1000U
 

@@ -1,7 +1,7 @@
-/* Ledger.TransferBatch: its messages, around ledger/calls/batch.h. */
-#include "ledger/calls/batch.h"
+/* Ledger.TransferBatch: its messages, around layers/ledger/calls/batch.h. */
+#include "layers/ledger/calls/batch.h"
 
-#include "ledger/calls/choice.h"
+#include "layers/ledger/calls/choice.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/ledger/serving.h"
 

@@ -1,6 +1,6 @@
 /* A client of flotilla.v1.Ledger, for programs that live on a loop. Requests and replies are those
- * of ledger/ledger.h. TLS and the login are the loop's. clients/c/ledger_caller.h has a call that
- * blocks.
+ * of layers/ledger/ledger.h. TLS and the login are the loop's. clients/c/ledger_caller.h has a call
+ * that blocks.
  *
  * A call is repeated until it is answered or its deadline comes (rpc/link/unary_caller.h).
  * Concurrent transfers share a pipe (rpc/kv/client/joiner.h).
@@ -24,7 +24,7 @@
 #ifndef FLOTILLA_RPC_KV_LEDGER_CLIENT_H
 #define FLOTILLA_RPC_KV_LEDGER_CLIENT_H
 
-#include "ledger/ledger.h"
+#include "layers/ledger/ledger.h"
 #include "rpc/grpc/loop.h"
 
 struct ledger_client;

@@ -1,4 +1,4 @@
-/* Between the requests and replies of ledger/ledger.h and the messages of ledger.proto, at a
+/* Between the requests and replies of layers/ledger/ledger.h and the messages of ledger.proto, at a
  * client. Inside rpc/ only. Everything made here lives in the arena, or borrows from its source. */
 #ifndef FLOTILLA_RPC_KV_LEDGER_CLIENT_MESSAGES_H
 #define FLOTILLA_RPC_KV_LEDGER_CLIENT_MESSAGES_H

@@ -1,10 +1,11 @@
-/* Between the requests and replies of ledger/ledger.h and the messages of ledger.proto, at the
- * server. Inside rpc/ only. Everything made here lives in the arena, or borrows from its source. */
+/* Between the requests and replies of layers/ledger/ledger.h and the messages of ledger.proto, at
+ * the server. Inside rpc/ only. Everything made here lives in the arena, or borrows from its
+ * source. */
 #ifndef FLOTILLA_RPC_KV_LEDGER_MESSAGES_H
 #define FLOTILLA_RPC_KV_LEDGER_MESSAGES_H
 
 #include "flotilla/v1/ledger.pb-c.h"
-#include "ledger/ledger.h"
+#include "layers/ledger/ledger.h"
 
 #define LEDGER_METHOD(name) "/flotilla.v1.Ledger/" name
 

@@ -1,5 +1,5 @@
 /* The views of a ledger's accounts: a page of them, their sums, one, and a page of its entries. */
-#include "ledger/rows/json.h"
+#include "layers/ledger/rows/json.h"
 #include "rpc/kv/views/reading.h"
 
 #define OTHER_ACCOUNTS_SHOWN_MAX 3U

@@ -1,5 +1,5 @@
 /* The views of raw keys: those under a prefix, one with its journal, and the ledgers among them. */
-#include "ledger/rows/keys.h"
+#include "layers/ledger/rows/keys.h"
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/prefix.h"

@@ -1,8 +1,8 @@
 /* The views of a ledger's transfers: one, those of a period, and those that are pending on an
  * account. */
 #include "base/numbers.h"
-#include "ledger/rows/json.h"
-#include "ledger/rows/keys.h"
+#include "layers/ledger/rows/json.h"
+#include "layers/ledger/rows/keys.h"
 #include "rpc/kv/views/reading.h"
 
 /* ---- pending transfers ---- */

@@ -14,7 +14,7 @@ import unittest.mock
 import cluster
 import s3_mock
 
-CHECK = pathlib.Path(cluster.BIN).parent / "../tests/backup/io/target_check"
+CHECK = pathlib.Path(cluster.BIN).parent / "../tests/layers/backup/io/target_check"
 SECRET = "hunter2"
 PAGE = b"<html>Back soon</html>"
 FOREIGN = [(200, PAGE, {}), (200, b"", {"ETag": '"5f-0"'}), (204, b"", {}), (302, b"", {}),

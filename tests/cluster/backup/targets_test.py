@@ -18,7 +18,7 @@ import unittest
 import cluster
 import minio
 
-CHECK = pathlib.Path(cluster.BIN).parent / "../tests/backup/io/target_check"
+CHECK = pathlib.Path(cluster.BIN).parent / "../tests/layers/backup/io/target_check"
 TOKEN = "session-token"
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The commands that pause, drop and repair a ledger. tests/ledger/copier/ has the rules."""
+"""The commands that pause, drop and repair a ledger. tests/layers/ledger/copier/ has the rules."""
 
 # Takes about 5 s.
 

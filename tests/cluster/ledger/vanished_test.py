@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """After a raw deletion, a moment that is too early is refused, and the advised one works.
-tests/ledger/copier/vanished_test.c has the rules."""
+tests/layers/ledger/copier/vanished_test.c has the rules."""
 
 # Takes about 10 s.
 

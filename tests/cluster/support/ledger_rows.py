@@ -1,4 +1,4 @@
-"""A ledger's rows (ledger/rows/keys.h), and what `flotilla ledger check` says of them."""
+"""A ledger's rows (layers/ledger/rows/keys.h), and what `flotilla ledger check` says of them."""
 
 import hashlib
 import json

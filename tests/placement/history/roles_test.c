@@ -2,8 +2,8 @@
  */
 #include <stdio.h>
 
-#include "backup/restore/pages.h"
 #include "base/access/access_parts.h"
+#include "layers/backup/restore/pages.h"
 #include "tests/placement/harness/same_state.h"
 #include "tests/placement/history/fixture.h"
 

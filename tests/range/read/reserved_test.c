@@ -2,7 +2,7 @@
  * records and revisions. */
 #include "txn/reserved.h"
 
-#include "etcd/revision.h"
+#include "layers/etcd/revision.h"
 #include "storage/forget.h"
 #include "tests/range/harness/router_wire.h"
 #include "tests/range/harness/solo.h"

@@ -1,6 +1,6 @@
 /* Tracked rows and the guard COMPARE, through a real router and a store with three ranges. */
 #include "router/watch.h"
-#include "tests/backup/restore/site.h"
+#include "tests/layers/backup/restore/site.h"
 
 #define KEYS 6U
 #define WRITES 400U

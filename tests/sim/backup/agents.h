@@ -3,8 +3,8 @@
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_AGENTS_H
 #define FLOTILLA_TESTS_SIM_BACKUP_AGENTS_H
 
-#include "backup/agent/agent.h"
-#include "backup/archive/upkeep.h"
+#include "layers/backup/agent/agent.h"
+#include "layers/backup/archive/upkeep.h"
 #include "tests/sim/backup/site.h"
 
 #define AGENTS_COPIES_MAX 16u

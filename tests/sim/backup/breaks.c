@@ -4,10 +4,10 @@
 
 #include <inttypes.h>
 
-#include "backup/agent/hold.h"
-#include "backup/archive/piece.h"
-#include "backup/archive/plan.h"
-#include "backup/archive/runs.h"
+#include "layers/backup/agent/hold.h"
+#include "layers/backup/archive/piece.h"
+#include "layers/backup/archive/plan.h"
+#include "layers/backup/archive/runs.h"
 #include "range/unsafe_plan.h"
 #include "storage/mvcc.h"
 #include "tests/sim/backup/agents.h"

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_CONSUMER_H
 #define FLOTILLA_TESTS_SIM_BACKUP_CONSUMER_H
 
-#include "backup/feed/feed.h"
+#include "layers/backup/feed/feed.h"
 #include "tests/sim/backup/model.h"
 #include "tests/sim/backup/site.h"
 

@@ -4,7 +4,7 @@
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_CONTROL_H
 #define FLOTILLA_TESTS_SIM_BACKUP_CONTROL_H
 
-#include "backup/control.h"
+#include "layers/backup/control.h"
 #include "tests/sim/world.h"
 
 struct sim_control {

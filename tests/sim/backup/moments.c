@@ -5,10 +5,10 @@
 
 #include <inttypes.h>
 
-#include "backup/archive/names.h"
-#include "backup/archive/piece.h"
-#include "backup/archive/plan.h"
 #include "base/numbers.h"
+#include "layers/backup/archive/names.h"
+#include "layers/backup/archive/piece.h"
+#include "layers/backup/archive/plan.h"
 #include "tests/sim/backup/survey.h"
 
 #define RULE_INTACT "a backup is intact at every moment"

@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "backup/restore/restore.h"
+#include "layers/backup/restore/restore.h"
 #include "tests/sim/backup/survey.h"
 #include "tests/sim/rules/rules.h"
 

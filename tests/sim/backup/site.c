@@ -1,7 +1,7 @@
 #include "tests/sim/backup/site.h"
 
-#include "backup/retrying.h"
 #include "base/numbers.h"
+#include "layers/backup/retrying.h"
 #include "storage/mvcc.h"
 #include "tests/sim/rules/rules.h"
 

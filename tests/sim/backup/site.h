@@ -3,8 +3,8 @@
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_SITE_H
 #define FLOTILLA_TESTS_SIM_BACKUP_SITE_H
 
-#include "backup/restore/restore.h"
-#include "tests/backup/memory_objects.h"
+#include "layers/backup/restore/restore.h"
+#include "tests/layers/backup/memory_objects.h"
 #include "tests/sim/backup/control.h"
 
 struct site_job;

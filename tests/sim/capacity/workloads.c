@@ -4,9 +4,9 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "layers/ledger/rows/catalog_requests.h"
 #include "leases/leases.h"
 #include "leases/recent_holds.h"
-#include "ledger/rows/catalog_requests.h"
 #include "router/interactive/interactive.h"
 #include "router/watch.h"
 #include "tests/sim/capacity/load.h"

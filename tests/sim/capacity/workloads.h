@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_TESTS_SIM_CAPACITY_WORKLOADS_H
 #define FLOTILLA_TESTS_SIM_CAPACITY_WORKLOADS_H
 
-#include "ledger/ledger.h"
+#include "layers/ledger/ledger.h"
 #include "tests/sim/capacity/cluster.h"
 
 #define CAPACITY_WORKLOAD_COUNT 6U

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/containers/list.h"
-#include "etcd/lock/lock.h"
+#include "layers/etcd/lock/lock.h"
 #include "tests/sim/etcd/kv_clients.h"
 #include "tests/sim/etcd/tenant.h"
 #include "tests/sim/rules/rules.h"

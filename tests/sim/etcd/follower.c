@@ -3,8 +3,8 @@
 #include <inttypes.h>
 
 #include "base/numbers.h"
-#include "etcd/revision.h"
-#include "etcd/watch/watch.h"
+#include "layers/etcd/revision.h"
+#include "layers/etcd/watch/watch.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
 

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "etcd/kv/kv.h"
-#include "etcd/revision.h"
+#include "layers/etcd/kv/kv.h"
+#include "layers/etcd/revision.h"
 #include "router/bulk.h"
 #include "tests/sim/etcd/kv_model.h"
 

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_TESTS_SIM_ETCD_KV_MODEL_H
 #define FLOTILLA_TESTS_SIM_ETCD_KV_MODEL_H
 
-#include "etcd/caller.h"
+#include "layers/etcd/caller.h"
 
 #define KV_KEYS 8U
 

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/containers/hashmap.h"
-#include "ledger/jobs/archiver.h"
+#include "layers/ledger/jobs/archiver.h"
 
 #define RULE_FILES "an archived entry is in a stored file"
 #define RULE_OPENING "every leg has exactly one entry, or lies under an opening entry"

@@ -1,7 +1,7 @@
 /* Each call is repeated through any router until it is answered, as by a plain stub. */
 #include "base/numbers.h"
-#include "ledger/rows/catalog.h"
-#include "ledger/rows/catalog_requests.h"
+#include "layers/ledger/rows/catalog.h"
+#include "layers/ledger/rows/catalog_requests.h"
 #include "tests/sim/ledger/archiving.h"
 #include "tests/sim/ledger/history.h"
 #include "tests/sim/rules/rules.h"

@@ -1,5 +1,5 @@
 /* Feeds the product's `ledger check` with snapshots of a sound ledger. */
-#include "ledger/check/check.h"
+#include "layers/ledger/check/check.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_TESTS_SIM_LEDGER_CLIENTS_H
 #define FLOTILLA_TESTS_SIM_LEDGER_CLIENTS_H
 
-#include "ledger/jobs/expirer.h"
+#include "layers/ledger/jobs/expirer.h"
 #include "tests/sim/ledger/books.h"
 
 #define BOOKS_NAME "shop"

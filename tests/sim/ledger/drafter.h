@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_TESTS_SIM_LEDGER_DRAFTER_H
 #define FLOTILLA_TESTS_SIM_LEDGER_DRAFTER_H
 
-#include "tests/ledger/snapshot.h"
+#include "tests/layers/ledger/snapshot.h"
 #include "tests/sim/backup/site.h"
 
 struct drafter *drafter_new(struct site *site);

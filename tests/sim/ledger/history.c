@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "ledger/rows/catalog.h"
+#include "layers/ledger/rows/catalog.h"
 #include "storage/mvcc.h"
 #include "tests/sim/ledger/archiving.h"
 #include "tests/sim/rules/rules.h"

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_TESTS_SIM_LEDGER_PAYERS_H
 #define FLOTILLA_TESTS_SIM_LEDGER_PAYERS_H
 
-#include "tests/ledger/snapshot.h"
+#include "tests/layers/ledger/snapshot.h"
 #include "tests/sim/backup/site.h"
 
 struct payers *payers_start(struct site *site); /* returns when their accounts are open */

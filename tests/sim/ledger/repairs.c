@@ -2,8 +2,8 @@
 
 #include <inttypes.h>
 
-#include "ledger/copier/link.h"
-#include "ledger/rows/marker.h"
+#include "layers/ledger/copier/link.h"
+#include "layers/ledger/rows/marker.h"
 #include "storage/mvcc.h"
 #include "tests/sim/ledger/clients.h"
 #include "tests/sim/ledger/drafter.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/numbers.h"
-#include "ledger/rows/keys.h"
+#include "layers/ledger/rows/keys.h"
 #include "range/deadlines.h"
 #include "range/disk_room.h"
 #include "range/worker/worker.h"

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_STANDBY_FOLLOWERS_H
 #define FLOTILLA_TESTS_SIM_BACKUP_STANDBY_FOLLOWERS_H
 
-#include "backup/standby/standby.h"
+#include "layers/backup/standby/standby.h"
 #include "tests/sim/backup/agents.h"
 
 #define FOLLOWERS_AT_ONCE 2U

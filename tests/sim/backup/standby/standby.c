@@ -4,8 +4,8 @@
 
 #include <inttypes.h>
 
-#include "backup/archive/names.h"
 #include "base/numbers.h"
+#include "layers/backup/archive/names.h"
 #include "tests/sim/backup/consumer.h"
 #include "tests/sim/backup/recovery.h"
 #include "tests/sim/backup/standby/losses.h"

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_STANDBY_STRAYS_H
 #define FLOTILLA_TESTS_SIM_BACKUP_STANDBY_STRAYS_H
 
-#include "backup/standby/standby.h"
+#include "layers/backup/standby/standby.h"
 #include "tests/sim/backup/site.h"
 
 /* Zeroed, it runs nothing. */
