@@ -8,7 +8,7 @@ source .dev/test/unit.sh
 source .dev/test/clusters.sh
 source .dev/test/paths.sh
 
-quick=false serial=false sanitizers=false ci=false filter="" paths=() long_tests=() clusters_secure=${FLOTILLA_TEST_SECURE:-0}
+quick=false serial=false sanitizers=false ci=false store=false filter="" paths=() long_tests=() clusters_secure=${FLOTILLA_TEST_SECURE:-0}
 
 # ---- the schedule: tests that wait run beside work that computes ---------------------------------
 
@@ -32,12 +32,13 @@ long_simulation() {
 
 linters() {
     [[ linters == *"$filter"* ]] || return 0
-    stage linters nice .dev/lint_new.py build/release --changed
+    stage linters .dev/lint_new.py build/release --changed
 }
 
 run_stages() {
     stage build_release build_with_gcc
     has_passed build_release || return 0
+    [[ $ci == false ]] || linters
     if [[ $quick == true ]]; then
         all_with_gcc
     else
@@ -45,9 +46,8 @@ run_stages() {
     fi
     if [[ $ci == true ]]; then
         together long_clusters build_with_sanitizers
-        together sanitized_clusters linters
+        together sanitized_clusters long_simulation
         all_with_sanitizers
-        long_simulation
     elif [[ $sanitizers == true ]]; then
         build_with_sanitizers
         all_with_sanitizers
@@ -69,6 +69,7 @@ read_options() {
         case $1 in
         --quick) quick=true ;;
         --serial) serial=true ;;
+        --keep-going) keep_going=true ;;
         --sanitizers) sanitizers=true ;;
         --ci) ci=true ;;
         --production) tested_build=production ;;
@@ -89,6 +90,7 @@ read_options() {
             shift
             ;;
         --filter=*) filter=${1#*=} ;;
+        store) store=true ;;
         -*) die "test: unknown option '$1'; see ./dev test --help" ;;
         *) paths+=("$1") ;;
         esac
@@ -98,11 +100,17 @@ read_options() {
         die "test: the production build has no sanitizers; choose --production or --sanitizers"
     [[ ${#paths[@]} -eq 0 || $tested_build-$sanitizers-$ci-$filter == release-false-false- ]] ||
         die "test: a path goes only with --quick, --serial, --secure and --stalls; otherwise choose with --filter"
+    [[ $store == false || ${#paths[@]} -eq 0 ]] || die "test: give either store or paths"
     check_stall_options
 }
 
 what_is_left_out() {
     local count=${#long_tests[@]} all=(tests/cluster/*/*_test.py)
+    stages_not_run
+    if [[ $store == true ]]; then
+        echo "Left out: the tests of the layers. ./dev test runs them too."
+        return
+    fi
     [[ $ci == false && -z $filter && ${#paths[@]} -eq 0 ]] || return 0
     [[ $quick == false ]] || count=${#all[@]}
     echo "Left out: $count of the ${#all[@]} files of cluster tests. ./dev test tests/cluster runs all" \
@@ -126,13 +134,15 @@ run_tests() {
 
 command_help() {
     cat <<'TEXT'
-./dev test [--quick] [--serial] [--sanitizers] [--ci] [--production] [--secure] [--filter TEXT]
-           [--stalls[=SEED] [--stall-gap-ms N]]
+./dev test [store] [--quick] [--serial] [--sanitizers] [--ci] [--keep-going] [--production]
+           [--secure] [--filter TEXT] [--stalls[=SEED] [--stall-gap-ms N]]
 ./dev test [--quick] [--serial] [--secure] [--stalls[=SEED] [--stall-gap-ms N]] PATH...
 
 Builds with gcc, and runs the unit tests, the simulations and the tests of real clusters side by
 side. Ends with the time of each stage, the cases that were skipped or failed, a line of JSON and a
-line of text.
+line of text. Once a stage has failed, no other begins.
+
+With `store`, it leaves out the tests of the layers: the ledger, etcd's API, backups and the console.
 
 With a PATH from the repository's root, it builds and runs only the tests of that file or folder:
 
@@ -145,13 +155,15 @@ Without --ci, it leaves out the cluster tests that are marked `# Only in CI`, an
 
     --quick          no tests of real clusters
     --serial         one stage and one cluster test at a time
+    --keep-going     run the remaining stages after one has failed
     --stalls[=SEED]  pauses each test's processes at seeded moments, for up to half a second, as a
                      busy machine does; without SEED it takes a fresh one, and prints it
     --stall-gap-ms N the mean time between two such stalls: 10 to 60000, and 1500 by default
     --sanitizers     then the unit tests again, under clang's address and undefined-behaviour
                      sanitizers, and those with threads under its thread sanitizer
-    --ci             that, more seeds, the long cluster tests, some with TLS or on sanitized servers,
-                     and ./dev lint --changed; a skip fails, unless .dev/test/allowed_skips.txt has it
+    --ci             first ./dev lint --changed; then all that, more seeds, the long cluster tests,
+                     and some with TLS or on sanitized servers. A skip fails, unless
+                     .dev/test/allowed_skips.txt has it
     --production     only the tests of storage and of real clusters, on the build that is shipped
                      (./dev libraries); --ci then adds only the long tests and those with TLS
     --secure         clusters use TLS, unless their test chooses plaintext

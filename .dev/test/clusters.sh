@@ -9,6 +9,13 @@ also_with_asan=(clients/library)
 only_with_asan=('backup/*' 'etcd/*' 'leases/*')
 also_with_tsan=(clients/threads)
 
+# What `./dev test store` leaves out: the layers' own folders, and their tests among the others.
+of_layers='^tests/cluster/(backup|etcd|ledger)/|(console|ledger|standby|cards|accounts)[a-z_]*_test'
+
+is_chosen() { # file, perhaps with a variant
+    [[ $1 == *"$filter"* ]] && [[ $store == false || ! $1 =~ $of_layers ]]
+}
+
 is_left_to_ci() { # file
     [[ -z $filter ]] && grep -q '^# Only in CI: ' "$1"
 }
@@ -28,14 +35,14 @@ list_cluster_tests() {
     [[ $ci == false || $tested_build != release || -n $filter ]] || moved=$(variants asan "${only_with_asan[@]}")
     for file in tests/models/*_test.sh tests/cluster/*/*_test.py; do
         [[ -x $file ]] || die "$file is not executable; run chmod +x on it"
-        [[ $file == *"$filter"* && $moved != *"$file"@* ]] || continue
+        if ! is_chosen "$file" || [[ $moved == *"$file"@* ]]; then continue; fi
         if is_left_to_ci "$file"; then long_tests+=("$file"); else usual_tests+=("$file"); fi
     done
     [[ $ci == true ]] || return 0
     again=$(variants tls "${also_with_tls[@]}" && variants asan "${also_with_asan[@]}" "${only_with_asan[@]}" &&
         variants tsan "${also_with_tsan[@]}")
     for file in $again; do
-        [[ $file == *"$filter"* ]] || continue
+        is_chosen "$file" || continue
         if [[ $file == *@tls ]]; then long_tests+=("$file"); else sanitized_tests+=("$file"); fi
     done
 }

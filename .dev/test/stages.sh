@@ -1,22 +1,36 @@
 # Runs and times the stages of ./dev test, and leaves their records for .dev/summary.py.
 # shellcheck shell=bash disable=SC2154 # ./dev and its command set the shared variables
 
-stages=build/logs/stages
+stages=build/logs/stages keep_going=false
 
 logged() { # command...
     ("$@") >"$record.log" 2>&1 </dev/null
 }
 
-# A failure is recorded, not returned. The command's output goes to the stage's log. It can show
-# progress on descriptor 3, and leaves its results in files whose names begin with $record.
+one_has_failed() {
+    grep -qs '^[1-9]' "$stages"/*.stage
+}
+
+# A failure is recorded, not returned, and no stage begins after it. The command's output goes to the
+# stage's log. It can show progress on descriptor 3, and leaves its results in files whose names
+# begin with $record.
 stage() { # name, command...
     local record=$stages/$1 TIMEFORMAT='%1R %1U %1S' times code=0 verb=ended
+    if [[ $keep_going == false ]] && one_has_failed; then
+        echo "$1" >>"$stages/not-run"
+        return
+    fi
     : >"$record.stage"
     say "$1 begins"
     { times=$({ time logged "${@:2}"; } 2>&1) || code=$?; } 3>&2
     echo "$code ${times##*$'\n'}" >"$record.stage"
     [[ $code -eq 0 ]] || verb=FAILED
     say "$1 $verb after ${times%% *} s"
+}
+
+stages_not_run() {
+    [[ ! -s $stages/not-run ]] ||
+        echo "Not run after the failure: $(xargs <"$stages/not-run"). --keep-going runs them too."
 }
 
 has_passed() { # name of a stage

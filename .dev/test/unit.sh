@@ -7,6 +7,7 @@ priority=() # words before each test's command
 meson_test() { # build name, meson arguments...
     local wrapper=("${priority[@]}" "${stalls[@]}")
     [[ ${#wrapper[@]} -eq 0 ]] || set -- "$@" --wrapper "$(printf '%q ' "${wrapper[@]}")"
+    [[ $store == false ]] || set -- "$@" --no-suite layers
     local -x CRITERION_VERBOSITY_LEVEL=1 PYTHONPATH=$root/.dev/test/site # both list their cases
     local logs=build/$1/meson-logs/${record##*/} code=0
     rm -f "$logs"*

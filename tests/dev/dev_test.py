@@ -240,7 +240,7 @@ class ThreadSanitizer(unittest.TestCase):
         if not BUILD:
             self.skipTest("the build directory is not given")
         with open(f"{ROOT}/tests/meson.build", encoding="utf-8") as file:
-            folders = re.findall(r"\w+", re.search(r"^without_threads = (.*)", file.read(), re.M).group(1))
+            folders = re.findall(r"\w+", re.search(r"^without_threads = ([^]]*)", file.read(), re.M).group(1))
         programs = [test["cmd"][0] for test in meson_tests()
                     if os.path.basename(os.path.dirname(test["cmd"][0])) in folders
                     or test["name"] == "range"]
@@ -276,6 +276,19 @@ class Paths(unittest.TestCase):
     def test_a_path_without_tests_is_an_error(self):
         self.assertIn("no test belongs", self.chosen("README.md"))
         self.assertIn("there is no", self.chosen("rnage"))
+
+
+class Stages(unittest.TestCase):
+    def stages_run(self, keep_going):
+        script = f"""source .dev/test/stages.sh; say() {{ :; }}
+            stages={self.enterContext(tempfile.TemporaryDirectory())} keep_going={keep_going}
+            stage first true; stage second false; stage third true
+            basename -as .stage "$stages"/*.stage | xargs; stages_not_run"""
+        return subprocess.check_output(["bash", "-c", script], cwd=ROOT, text=True)
+
+    def test_none_begins_after_a_failure_unless_asked_for(self):
+        self.assertRegex(self.stages_run("false"), "^first second\nNot run after the failure: third")
+        self.assertEqual(self.stages_run("true"), "first second third\n")
 
 
 class Filter(unittest.TestCase):

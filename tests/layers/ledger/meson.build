@@ -9,7 +9,7 @@ test('ledger', executable('test_ledger',
   'races_test.c',
   'validate_test.c',
   dependencies: [criterion_dep, ledger_dep, single_threaded_dep]),
-  timeout: 300)
+  timeout: 300, suite: 'layers')
 
 test('ledger_rules', executable('test_ledger_rules',
   'archive_test.c',
@@ -35,4 +35,4 @@ test('ledger_rules', executable('test_ledger_rules',
   '../../range/harness/solo.c',
   c_args: '-DRULES_DIRECTORY="@0@"'.format(meson.current_source_dir() / 'rules'),
   dependencies: [criterion_dep, ledger_dep, range_cluster_dep, single_threaded_dep]),
-  timeout: 300)
+  timeout: 300, suite: 'layers')
