@@ -77,9 +77,10 @@ def admin(c, *words):
 
 def move(c, leader, source, target):
     """The arguments are indexes of nodes."""
-    admin(c, "transfer", "--range", 1, "--to-node", c.node_id(leader))
+    admin(c, "range", "transfer-leader", "--range", 1, "--to-node", c.node_id(leader))
     sent = Growth("range_snapshots_sent_total", c.nodes[leader])
-    admin(c, "move-replica", "--range", 1, "--from", c.node_id(source), "--to", c.node_id(target))
+    admin(c, "range", "move-replica", "--range", 1, "--from", c.node_id(source),
+          "--to", c.node_id(target))
     sent.wait()
     fill(c)
     admin(c, "check")

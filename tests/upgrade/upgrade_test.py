@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Rolls a cluster between each release and this build under verified load, finalizes it, and
-tries the cold upgrade from the first release. `./dev upgrade-test` is the front end.
+"""Rolls a cluster between the last release and this build under verified load, finalizes it, and
+tries the cold upgrade from an older one. `./dev upgrade-test` is the front end.
 
 The steps of a scenario build on each other, so a scenario ends at its first failure."""
 
@@ -13,35 +13,29 @@ import random
 import signal
 import subprocess
 import sys
-import tarfile
 import time
 import traceback
 
 import cluster
-from bounds import Bounds
 from certificates import hand_lead_to
 from cluster import Cluster, Process, run, wait_until
+from cold import cold
 from continued import Continued
 from engines import engines
 from metrics import metric
 from pair_order import pair
-from own_tests import RELEASE as LAST_RELEASE, own_tests
+from own_tests import own_tests
 from safeguards import safeguards
-from spread import spread
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5, "3931f12e": 6, "72be4605": 7, "301efeee": 8,
-                    "1651f303": 9, "48799125": 10}
-LEASES_VERSION = 5
-ELECTION_TIMEOUT_VERSION = 5  # placement has had that flag since
-POLLS_VERSION = 5  # placement has heard of every router since
+RELEASED_VERSION = 10
 PATIENCE_S = 120
 NEW = cluster.BIN
 
 
 @functools.cache
 def newest_version():
-    """The cluster version of this build, which may be that of a release too."""
+    """The cluster version of this build."""
     with Cluster(nodes=1, ranges=1, secure=False) as c:
         return c.admin("upgrade", "status")["newest_version"]
 
@@ -98,8 +92,8 @@ def link_to_release(c, name, options):
 
 class Load:
     """Reservations by the released command, lists by the new one, and transfers by the released
-    library: once through the router, and once with the coordinator that the library carries. A
-    release that has leases and holds uses them in both ways too."""
+    library: once through the router, and once with the coordinator that the library carries. It
+    uses leases and holds in both ways too."""
 
     def __init__(self, c, options):
         self.cluster = c
@@ -113,11 +107,9 @@ class Load:
         self.transfers = [
             Process(f"transfers-{way}", c.directory, [way, addresses, f"counter/{way}"],
                     program=program).launch() for way, addresses in ways]
-        self.buyers = []
-        if options.version >= LEASES_VERSION:
-            program = link_to_release(c, "buyers", options)
-            self.buyers = [Process(f"buyers-{way}", c.directory, [way, addresses],
-                                   program=program).launch() for way, addresses in ways]
+        program = link_to_release(c, "buyers", options)
+        self.buyers = [Process(f"buyers-{way}", c.directory, [way, addresses],
+                               program=program).launch() for way, addresses in ways]
 
     def processes(self):
         return [self.reservations, self.lists, *self.transfers, *self.buyers]
@@ -163,14 +155,12 @@ class Rolling:
 
     def __init__(self, options):
         self.options, self.old = options, options.release
-        self.version = options.version
-        self.raises_version = newest_version() > self.version
         self.random = random.Random(options.seed)
         # A node that restarts misses more than its leaders keep, and needs their snapshots.
         self.c = Cluster(nodes=3, members=3, issuers=16, secure=False,
                          split_keys="append/4,issuer/,zone/",
                          node_options=["--log-entries-kept", 20],
-                         steady_members=self.version >= ELECTION_TIMEOUT_VERSION)
+                         steady_members=True)
         for process in self.c.processes():
             process.program = self.old
         self.load = None
@@ -184,7 +174,7 @@ class Rolling:
             try:
                 self.load.wait_progress()
                 yield from self.roll_forward_and_back()
-                yield from self.finalize() if self.raises_version else self.finalize_nothing()
+                yield from self.finalize()
                 self.load.verify()
                 yield "no client saw an error, and nothing was lost or doubled"
             finally:
@@ -197,11 +187,8 @@ class Rolling:
         return wait_until(what, lambda: condition(self.upgrade_status()), PATIENCE_S, 0.2)
 
     def has_new_servers(self, status):
-        if not self.raises_version:
-            return status["finalized"]
-        libraries = {"embedded"} if self.version >= POLLS_VERSION else set()
-        return (not status["finalized"] and status["ready"] == (not libraries) and
-                {router["kind"] for router in status["routers"]} == libraries and
+        return (not status["finalized"] and not status["ready"] and
+                {router["kind"] for router in status["routers"]} == {"embedded"} and
                 all(server["heard"] and server["newest_version"] == newest_version()
                     for server in status["members"] + status["nodes"]))
 
@@ -225,7 +212,7 @@ class Rolling:
     def roll(self, processes, program, crash=False):
         for process in processes:
             self.restart(process, program, crash)
-        assert self.upgrade_status()["cluster_version"] == self.version
+        assert self.upgrade_status()["cluster_version"] == RELEASED_VERSION
 
     def split_and_compare(self):
         """Every replica evaluates a split and a checksum, whichever binary it runs."""
@@ -243,18 +230,17 @@ class Rolling:
         c, old = self.c, self.old
         self.roll([*c.nodes, c.router], NEW)
         status = self.upgrade_status()
-        assert status["finalized"] != self.raises_version and not status["ready"], status
+        assert not status["finalized"] and not status["ready"], status
         self.wait_upgrade("the nodes are known to be new", lambda status: all(
             node["newest_version"] == newest_version() for node in status["nodes"]))
-        if self.raises_version:
-            assert "placement member" in self.refusal()
+        assert "placement member" in self.refusal()
         yield "nodes and router go first, and the old placement does not raise the version"
 
         self.roll(c.members[:1], NEW)
         hand_lead_to(c, c.members[0])
         self.roll(c.nodes[:1], NEW)
         hand_lead_to(c, c.members[1])
-        assert c.status()["range_version"] == self.version
+        assert c.status()["range_version"] == RELEASED_VERSION
         yield "an old member leads after a new one has registered a new node"
 
         self.roll(c.members[1:], NEW)
@@ -289,7 +275,7 @@ class Rolling:
         self.restart(process, self.old)
         hand_lead_to(self.c, self.c.members[0])
         self.wait_upgrade("it is known to be old", lambda status: entry(status)["heard"] and
-                          entry(status)["newest_version"] == self.version)
+                          entry(status)["newest_version"] == RELEASED_VERSION)
         wait_until("it is named", lambda: f"{address} runs an old binary" in self.refusal())
         self.restart(process, NEW)
 
@@ -299,13 +285,6 @@ class Rolling:
         ended_with(process, *words)
         self.restart(process, NEW)
 
-    def finalize_nothing(self):
-        c = self.c
-        assert c.admin("upgrade", "finalize", "--timeout-ms", 30000)["finalized"]
-        self.roll([c.nodes[0], c.members[1], c.router], self.old)
-        self.split_and_compare()
-        yield "without a new cluster version, finalize leaves the way back open"
-
     def finalize(self):
         c = self.c
         self.expect_blocked_by(c.nodes[1], "nodes")
@@ -314,16 +293,15 @@ class Rolling:
         yield "finalize names a member that is unheard or old"
 
         finalize = ["admin", "upgrade", "finalize", "--placement", c.placement_address]
-        if self.version >= POLLS_VERSION:
-            self.restart(c.router, self.old)
-            named = f"router at {c.router_address}"
-            wait_until("the router is named", lambda: named in self.refusal(), PATIENCE_S)
-            self.restart(c.router, NEW)
-            self.wait_upgrade("only the released libraries are old", self.has_new_servers)
-            wait_until("the libraries are named", lambda:
-                       self.refusal().count("router inside a program") >= 2, PATIENCE_S)
-            finalize.append("--allow-old-routers")
-            yield "finalize names an old router, and those of the released library"
+        self.restart(c.router, self.old)
+        named = f"router at {c.router_address}"
+        wait_until("the router is named", lambda: named in self.refusal(), PATIENCE_S)
+        self.restart(c.router, NEW)
+        self.wait_upgrade("only the released libraries are old", self.has_new_servers)
+        wait_until("the libraries are named", lambda:
+                   self.refusal().count("router inside a program") >= 2, PATIENCE_S)
+        finalize.append("--allow-old-routers")
+        yield "finalize names an old router, and those of the released library"
 
         wait_until("finalize succeeds", lambda: run(finalize)[0] == 0, PATIENCE_S, 0.2)
         status = c.admin("upgrade", "finalize", "--timeout-ms", 30000)
@@ -333,9 +311,7 @@ class Rolling:
         self.split_and_compare()
         yield "finalize raises the version, and may be repeated"
 
-        # The engine's formats are those of 0.3.0 still, whose node reads its record of the version.
-        self.expect_refused(c.nodes[0], "this node's binary is too old" if self.version >= 6 else
-                            "its format is unknown to this version")
+        self.expect_refused(c.nodes[0], "this node's binary is too old")
         self.expect_refused(c.members[1], "newer binary")
         newcomers = (c.make_node(4), "binary is too old"), (c.make_member(4), "too old")
         for newcomer, words in newcomers:
@@ -416,8 +392,6 @@ class Contended:
         c = self.c
         for process in c.router, *c.nodes, c.placement:
             self.crash(process, NEW)
-        if self.options.version < 5:
-            assert self.reads_from_locks() == 0
         self.crash(c.nodes[0], self.old)
         self.crash(c.nodes[0], NEW, client=self.old)
         yield "all go forward, and a node goes back, with transactions open"
@@ -456,169 +430,33 @@ class Contended:
                         client.kill()
 
 
-def cold(options):
-    """Every way to roll from the first release is told, and leaves the way back open."""
-    old, told = options.first_release, "speaks internal protocol version 1"
-    c = Cluster(nodes=1, ranges=1, secure=False, clock=())
-    paused = c.placement.arguments.index("--paused")  # newer than the release
-    del c.placement.arguments[paused:paused + 2]
-    node, router = c.nodes[0], ["--router", c.router_address]
-
-    def use(program, *processes):
-        for process in processes:
-            if process.running():
-                assert process.stop(PATIENCE_S) == 0, process.tail()
-            process.program = program
-            process.wrapper = ["env", "-u", "FLOTILLA_INSECURE"]
-
-    def wait_told(*command):
-        wait_until(f"{command} names it", lambda: told in said_by(*command)[1], PATIENCE_S)
-
-    def wait_put(value):
-        wait_until("a put is done", lambda: run(["put", "k", value, *router])[0] == 0, PATIENCE_S)
-
-    def start_all():
-        for process in c.processes():
-            process.start(PATIENCE_S)
-
-    status = ["admin", "status", "--placement", c.placement_address]
-    use(old, *c.processes())
-    try:
-        start_all()
-        wait_put("old")
-        wait_told(*status)
-        wait_told("admin", "upgrade", "status", "--placement", c.placement_address)
-        use(NEW, c.router)
-        c.router.start(PATIENCE_S)
-        wait_told("get", "k", *router, "--timeout-ms", 1000)
-        use(old, c.router)
-        c.router.start(PATIENCE_S)
-        yield "commands and a router name the protocol of the first release"
-
-        for process in c.placement, node:
-            use(NEW, process)
-            ended_with(process, told, "not converted")
-            use(old, process)
-            process.start(PATIENCE_S)
-            wait_put(process.name)
-        yield "placement and a node refuse to roll from it, and go back"
-
-        node.pause()  # placement cannot see what it runs
-        use(NEW, c.placement, c.router)
-        c.placement.start(PATIENCE_S)
-        c.router.start(PATIENCE_S)
-        node.resume()
-        wait_told(*status)
-        wait_told("get", "k", *router, "--timeout-ms", 1000)
-        use(old, node, c.router)
-        ended_with(node, told)
-        use(NEW, node)
-        node.start(PATIENCE_S)
-        c.router.start(PATIENCE_S)
-        wait_told(*status)
-        yield "status and clients are told of a node and a router that were left behind"
-
-        use(NEW, c.router)
-        c.router.start(PATIENCE_S)
-        wait_until("the value is read", lambda: run(["get", "k", *router])[1].strip() == node.name)
-        assert c.admin("upgrade", "finalize")["finalized"]
-        wait_put("new")
-        yield "its data is there, and the cluster can be finalized"
-    except BaseException:
-        c.print_tails()
-        raise
-    finally:
-        c.close()
-
-
-def backups(options):
-    """Backups, feeds and restores are refused with the way out until the upgrade is final."""
-    c = Cluster(nodes=1, ranges=1, secure=False, clock=())
-    placement = ["--placement", c.placement_address]
-    commands = (["restore", "--from", c.path("plain")],
-                ["backup", "run", "--to", c.path("backup")],
-                ["feed", "run", "audit", "--to", "-", "--once"])
-
-    def expect_refused():
-        for command in commands:
-            code, text = said_by(*command, *placement)
-            assert code == 1 and "upgrade finalize" in text, (command, code, text)
-
-    for process in c.processes():
-        process.program = options.release
-    with c:
-        with tarfile.open(f"{HERE}/../cluster/backup/samples/format-1.tar.xz") as sample:
-            sample.extractall(c.directory)
-        expect_refused()
-        yield "the release refuses them"
-
-        for process in c.processes():
-            assert process.stop(PATIENCE_S) == 0, process.tail()
-            process.program = NEW
-            process.start(PATIENCE_S)
-        expect_refused()
-        yield "new servers refuse them before the upgrade is final"
-
-        finalize = ["admin", "upgrade", "finalize", *placement]
-        wait_until("finalize succeeds", lambda: run(finalize)[0] == 0, PATIENCE_S, 0.2)
-        for command in commands:
-            code, text = said_by(*command, *placement)
-            assert code == 0, (command, text)
-        yield "the same commands succeed afterwards"
-
-
 SCENARIOS = {"rolling": lambda options: Rolling(options).run(),
              "contended": lambda options: Contended(options).run(),
-             "continued": lambda options: Continued(options).run(),
-             "bounds": lambda options: Bounds(options).run(), "own-tests": own_tests,
-             "engines": engines, "spread": spread, "backups": backups, "cold": cold, "pair": pair,
-             "safeguards": safeguards}
-
-
-def trials(arguments):
-    """(scenario, release, its options). Leases, backups and feeds came with cluster version 5."""
-    for commit, binary, library, include in arguments.release:
-        options = argparse.Namespace(release=binary, library=library, include=include,
-                                     version=CLUSTER_VERSIONS[commit], seed=arguments.seed,
-                                     engines=arguments.engines, tests=arguments.tests)
-        for name in "rolling", "contended", "continued" if options.version >= 5 else "backups":
-            yield name, commit, options
-        if options.version == 5:  # it has leases, but cannot follow their rows beyond a split
-            yield "spread", commit, options
-        if options.version == 7:  # it has journals, and looks beyond a bound in their heads
-            yield "bounds", commit, options
-        if options.version == 10:  # the last whose safeguards could be off
-            yield "safeguards", commit, options
-        if commit == LAST_RELEASE:
-            yield "pair", commit, options
-            yield "own-tests", commit, options
-        if arguments.engines and options.version >= 6:
-            yield "engines", commit, options
-    if arguments.first_release:
-        yield "cold", "d9f6cc8c", arguments
+             "continued": lambda options: Continued(options).run(), "pair": pair,
+             "safeguards": safeguards, "cold": cold, "engines": engines, "own-tests": own_tests}
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--release", nargs=4, action="append", default=[],
-                        metavar=("COMMIT", "BINARY", "LIBRARY", "INCLUDE"),
-                        help="a release, with the directories of its libflotilla.so and flotilla.h")
-    parser.add_argument("--first-release", help="the first release's binary")
+    parser.add_argument("--release", help="the last release's binary")
+    parser.add_argument("--library", help="the directory of its libflotilla.so")
+    parser.add_argument("--include", help="the directory of its flotilla.h")
+    parser.add_argument("--older-release", help="the binary of the release before it")
     parser.add_argument("--engines", nargs=2, metavar=("OLD", "NEW"),
                         help="where pkg-config finds the release's RocksDB, and this build's")
     parser.add_argument("--seed", type=int, default=1, help="of the shuffled order")
     parser.add_argument("--tests", default="", help="a pattern for the files of own-tests")
     parser.add_argument("--only", choices=SCENARIOS)
-    arguments = parser.parse_args()
-    chosen = [trial for trial in trials(arguments) if arguments.only in (None, trial[0])]
+    options = parser.parse_args()
+    chosen = [name for name in SCENARIOS
+              if options.only in (None, name) and (name != "engines" or options.engines)]
     if not chosen:
-        parser.error("the release has no such scenario; see ./dev upgrade-test --help")
+        parser.error("the scenario `engines` needs --production")
     passed = failed = 0
-    for scenario, commit, options in chosen:
-        name = f"{scenario} from {commit}"
+    for name in chosen:
         began = time.monotonic()
         try:
-            for step in SCENARIOS[scenario](options):
+            for step in SCENARIOS[name](options):
                 passed += 1
                 print(f"ok   {name}: {step} ({time.monotonic() - began:.0f} s)", flush=True)
         except (AssertionError, OSError, subprocess.SubprocessError):
