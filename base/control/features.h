@@ -12,6 +12,7 @@
 #define CLUSTER_VERSION_UNKNOWN 0U /* a process has not heard from placement since its start */
 #define CLUSTER_VERSION_FIRST 1U
 #define CLUSTER_VERSION_AUTOMATIC 4U /* the last that needs no `admin upgrade finalize` */
+#define CLUSTER_VERSION_OLDEST 10U   /* placement migrates an older cluster before it serves */
 #define CLUSTER_VERSION_NEWEST 11U
 
 /* Enumerator, first cluster version, and what a refusal calls it. */
