@@ -40,6 +40,6 @@ math_dep = meson.get_compiler('c').find_library('m')
 
 # This folder has a limits.h of its own: it must not stand in for the system's.
 bench_lib = static_library('bench', bench_sources, implicit_include_directories: false,
-  include_directories: root_inc, dependencies: [base_dep, storage_dep, storage_rocksdb_dep, txn_dep, router_dep, rpc_etcd_dep, math_dep])
+  include_directories: root_inc, dependencies: [base_dep, storage_dep, storage_rocksdb_dep, txn_dep, router_dep, ledger_rpc_dep, rpc_etcd_dep, math_dep])
 bench_dep = declare_dependency(link_with: bench_lib, include_directories: root_inc,
-  dependencies: [base_dep, storage_dep, storage_rocksdb_dep, txn_dep, router_dep, rpc_etcd_dep, math_dep])
+  dependencies: [base_dep, storage_dep, storage_rocksdb_dep, txn_dep, router_dep, ledger_rpc_dep, rpc_etcd_dep, math_dep])

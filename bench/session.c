@@ -4,8 +4,8 @@
 #include "base/memory.h"
 #include "bench/etcd_client/client.h"
 #include "bench/limits.h"
+#include "layers/ledger/rpc/client.h"
 #include "rpc/kv/leaders.h"
-#include "rpc/kv/ledger/client.h"
 
 /* Longer than any run: run_until is given it where only an event ends the wait. */
 #define FOREVER_US (1000ull * 365 * 24 * 3600 * 1000000)

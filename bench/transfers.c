@@ -6,7 +6,7 @@
 #include "base/numbers.h"
 #include "bench/digits.h"
 #include "bench/limits.h"
-#include "rpc/kv/ledger/client.h"
+#include "layers/ledger/rpc/client.h"
 
 #define WORLD "world"
 #define DEPOSITS_PER_TRANSFER (LEDGER_LEGS_MAX - 1)

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "layers/etcd/server/gateway.h"
+#include "layers/ledger/rpc/service.h"
 #include "rpc/activity/service.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/security/login/login_service.h"
@@ -55,7 +56,8 @@ static void open_loop(struct client_loop *client, const struct client_loops_firs
     if (first->node)
         rpc_node_set_proxy(first->node, client->loop, router_runtime_router(client->runtime));
     if (first->only_etcd) return;
-    client->service = kv_service_new(client->loop, branch, router_runtime_router(client->runtime));
+    client->service =
+        kv_service_new(client->loop, branch, router_runtime_router(client->runtime), &ledger_layer);
     kv_service_give_hints(client->service, router_runtime_nodes(client->runtime));
     kv_service_tell_role(client->service, router_runtime_placement(client->runtime));
     kv_service_set_ready(client->service, !first->router->beside_store);

@@ -25,7 +25,7 @@ server_sources = files(
 )
 
 server_deps = [storage_rocksdb_dep, backup_dep, rpc_gateway_dep, etcd_json_dep, program_dep,
-               console_dep]
+               console_dep, ledger_rpc_dep]
 server_lib = static_library('server', server_sources,
   implicit_include_directories: false, include_directories: root_inc, dependencies: server_deps)
 server_dep = declare_dependency(link_with: server_lib, dependencies: server_deps)

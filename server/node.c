@@ -20,6 +20,10 @@
 #include "layers/console/data.h"
 #include "layers/console/leases.h"
 #include "layers/ledger/rows/keys.h"
+#include "layers/ledger/rpc/abandoned_ledgers.h"
+#include "layers/ledger/rpc/expiry.h"
+#include "layers/ledger/rpc/paused_ledgers.h"
+#include "layers/ledger/rpc/service.h"
 #include "leases/reaper.h"
 #include "placement/forgotten.h"
 #include "program/signals.h"
@@ -33,7 +37,6 @@
 #include "rpc/grpc/server/local.h"
 #include "rpc/grpc/server/timing.h"
 #include "rpc/kv/kv_service.h"
-#include "rpc/node/abandoned_ledgers.h"
 #include "rpc/node/node_activity.h"
 #include "rpc/node/node_lag.h"
 #include "rpc/node/node_maintenance.h"
@@ -87,7 +90,8 @@ struct node_process {
     struct disk_watch disk;
     struct rpc_catch_up *catch_up; /* from the first address book on */
     struct rpc_timer drain_timer;
-    struct rpc_ledger_watch *ledger_watch;
+    struct ledger_watch *ledger_watch;
+    struct ledger_expiry ledger_expiry;
     struct range_drain drain;
 };
 
@@ -361,7 +365,7 @@ static void registered(void *ctx, enum status status, struct slice text,
     if (process->options.quiesce_ms == 0) rpc_node_keep_streams(process->node);
     rpc_node_start(process->node, process->store, &rpc_identity);
     process->ledger_watch =
-        rpc_ledger_watch_new(process->daemon.loop, process->store, process->daemon.engine);
+        ledger_watch_new(process->daemon.loop, process->store, process->daemon.engine);
     process->role = node_role_new(process->daemon.engine, process->placement);
     placement_client_start_node(process->placement, &(struct placement_client_node){
                                                         .store = process->store,
@@ -378,6 +382,8 @@ static void registered(void *ctx, enum status status, struct slice text,
                      process->store);
     router_runtime_set_store(process->router, identity->node_id, process->store,
                              process->daemon.engine);
+    ledger_expiry_start(&process->ledger_expiry, process->daemon.loop,
+                        router_runtime_router(process->router), process->store);
     console_leases_start(process->console, router_runtime_router(process->router));
     kv_service_set_ready(process->service ? process->service : process->local_service, true);
     client_loops_set_store(&process->loops, identity->node_id, process->store);
@@ -467,7 +473,7 @@ static enum status open_router(struct node_process *process, struct buf *error) 
     if (status != STATUS_OK) return status;
     if (process->options.serve_clients) {
         process->service = kv_service_new(process->daemon.loop, process->daemon.server,
-                                          router_runtime_router(process->router));
+                                          router_runtime_router(process->router), &ledger_layer);
         kv_service_give_hints(process->service, router_runtime_nodes(process->router));
         kv_service_tell_role(process->service, router_runtime_placement(process->router));
         /* The port is open while placement is asked who this is; the router is not asked before
@@ -475,8 +481,9 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         kv_service_set_ready(process->service, false);
     } else {
         rpc_server_set_adds_local(process->daemon.server, true);
-        process->local_service = kv_service_new(process->daemon.loop, process->daemon.server,
-                                                router_runtime_router(process->router));
+        process->local_service =
+            kv_service_new(process->daemon.loop, process->daemon.server,
+                           router_runtime_router(process->router), &ledger_layer);
         rpc_server_set_adds_local(process->daemon.server, false);
         kv_service_set_ready(process->local_service, false);
     }
@@ -505,6 +512,7 @@ static void tell_facts(void *ctx, struct rpc_node_facts *ret_facts) {
     if (process->daemon.state <= DAEMON_SERVING)
         state = process->daemon.state == DAEMON_SERVING ? RPC_NODE_SERVING : RPC_NODE_STARTING;
     *ret_facts = (struct rpc_node_facts){.state = state,
+                                         .search = ledger_answer_search,
                                          .serves_clients = process->options.serve_clients,
                                          .advertise_client = process->options.advertise_client,
                                          .placement_answered_us =
@@ -613,7 +621,7 @@ static enum status prepare(void *ctx, struct buf *error) {
     router_metrics_register();
     rpc_timing_register(process->options.slow_ms * 1000);
     lease_metrics_register();
-    rpc_ledger_metrics_register();
+    ledger_metrics_register();
     name_in_log(process);
     choose_budget(process);
     enum status status = node_options_check(&process->options, error);
@@ -657,8 +665,9 @@ static void end(void *ctx) {
 static void close_node(void *ctx) {
     struct node_process *process = ctx;
     if (process->store) {
-        rpc_ledger_watch_free(process->ledger_watch);
+        ledger_watch_free(process->ledger_watch);
         rpc_node_stop(process->node);
+        ledger_expiry_stop(&process->ledger_expiry);
         router_runtime_unset_store(process->router);
         client_loops_unset_store(&process->loops);
         range_store_stop(process->store);

@@ -2,6 +2,7 @@
  * and one that is killed is replaced by starting another. */
 
 #include "base/prng.h"
+#include "layers/ledger/rpc/service.h"
 #include "router/metrics.h"
 #include "rpc/grpc/server/timing.h"
 #include "rpc/kv/kv_service.h"
@@ -158,7 +159,7 @@ static enum status open_router(void *ctx, struct buf *error) {
     process->daemon.loops = &process->loops;
     process->daemon.logins = policy_feed_logins(process->policy);
     process->service = kv_service_new(process->daemon.loop, process->daemon.server,
-                                      router_runtime_router(process->runtime));
+                                      router_runtime_router(process->runtime), &ledger_layer);
     kv_service_give_hints(process->service, router_runtime_nodes(process->runtime));
     kv_service_tell_role(process->service, router_runtime_placement(process->runtime));
     const struct client_loops_first first = {.loop = process->daemon.loop,

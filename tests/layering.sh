@@ -7,7 +7,7 @@ cd "${1:-$(dirname "$0")/..}"
 
 folders="base raft storage txn range router leases layers/ledger placement rpc layers/backup layers/etcd clients bench program layers/console server cmd"
 # Libraries inside of a folder, with dependencies of their own.
-inner_folders="raft/host layers/ledger/files placement/plan layers/backup/io layers/etcd/kv layers/etcd/lock layers/etcd/server layers/etcd/json layers/etcd/import bench/etcd_client"
+inner_folders="raft/host layers/ledger/files layers/ledger/rpc layers/console/reading placement/plan layers/backup/io layers/etcd/kv layers/etcd/lock layers/etcd/server layers/etcd/json layers/etcd/import bench/etcd_client"
 
 # What each folder may include besides itself.
 allowed_for() {
@@ -25,14 +25,16 @@ allowed_for() {
     layers/backup) echo layers/ledger placement router range txn storage base ;;
     leases | layers/ledger | layers/etcd) echo router range txn storage base ;;
     layers/ledger/files) echo layers/ledger txn storage base ;;
+    layers/ledger/rpc) echo layers/ledger rpc "$(allowed_for rpc)" ;;
     layers/backup/io) echo rpc layers/backup "$(allowed_for rpc)" ;;
     layers/etcd/kv | layers/etcd/lock) echo layers/etcd leases router range txn storage base ;;
     layers/etcd/server | layers/etcd/json) echo layers/etcd layers/etcd/kv layers/etcd/lock layers/etcd/server rpc "$(allowed_for rpc)" ;;
     layers/etcd/import) echo layers/backup/io txn base ;;
-    clients) echo rpc range router leases layers/ledger placement txn base ;;
+    clients) echo rpc range router leases layers/ledger layers/ledger/rpc placement txn base ;;
     program) echo clients rpc "$(allowed_for rpc)" ;;
-    layers/console) echo program rpc "$(allowed_for rpc)" ;;
-    server) echo layers/console program clients layers/backup layers/etcd layers/etcd/server layers/etcd/json rpc "$(allowed_for rpc)" ;;
+    layers/console/reading) echo layers/ledger/rpc "$(allowed_for layers/ledger/rpc)" ;;
+    layers/console) echo layers/console/reading program rpc "$(allowed_for rpc)" ;;
+    server) echo layers/ledger/rpc layers/console program clients layers/backup layers/etcd layers/etcd/server layers/etcd/json rpc "$(allowed_for rpc)" ;;
     bench* | cmd | tests) echo "$folders $inner_folders" ;;
     esac
 }
@@ -55,7 +57,7 @@ SOURCES_PER_FOLDER_MAX=32
 library_rules() {
     cat <<'RULES'
 ^grpc/ rpc layers/backup/io tests
-^protobuf-c/ rpc layers/backup/io layers/etcd/kv layers/etcd/lock layers/etcd/server layers/etcd/json bench/etcd_client tests
+^protobuf-c/ rpc layers/ledger/rpc layers/backup/io layers/etcd/kv layers/etcd/lock layers/etcd/server layers/etcd/json bench/etcd_client tests
 ^curl/ layers/backup/io layers/etcd/import
 ^librdkafka/ layers/backup/io tests
 ^zstd\.h$ layers/backup
@@ -106,7 +108,7 @@ check_own() { # file folder included
         [[ $first == "$2" ]] || contains "$(allowed_for "$2")" "$first" ||
             complain "$1" "$2/ must not include \"$3\""
     else
-        contains "rpc layers/backup/io layers/etcd/server tests" "$2" || complain "$1" "\"$3\" is in no folder of this project"
+        contains "rpc layers/ledger/rpc layers/backup/io layers/etcd/server tests" "$2" || complain "$1" "\"$3\" is in no folder of this project"
     fi
 }
 

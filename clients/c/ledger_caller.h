@@ -6,7 +6,7 @@
 #define FLOTILLA_CLIENTS_C_LEDGER_CALLER_H
 
 #include "clients/c/client.h"
-#include "rpc/kv/ledger/client.h"
+#include "layers/ledger/rpc/client.h"
 
 struct library_ledger_call {
     struct ledger_request request; /* its deadline is ignored */
@@ -15,7 +15,7 @@ struct library_ledger_call {
 };
 
 /* Both clients share a loop. An interruption cancels all calls of `ledgers`. The reply is as
- * rpc/kv/ledger/client.h describes it, so a later call replaces it. */
+ * layers/ledger/rpc/client.h describes it, so a later call replaces it. */
 const struct ledger_reply *library_ledger_call(struct library_client *client,
                                                struct ledger_client *ledgers,
                                                const struct library_ledger_call *call);

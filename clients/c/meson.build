@@ -8,16 +8,16 @@ library_sources = files(
   'write.c')
 library_lib = static_library('library', library_sources,
   implicit_include_directories: false, include_directories: root_inc,
-  dependencies: rpc_uses + rpc_private)
-library_dep = declare_dependency(link_with: library_lib, dependencies: rpc_dep)
+  dependencies: [ledger_dep] + rpc_uses + rpc_private)
+library_dep = declare_dependency(link_with: library_lib, dependencies: ledger_rpc_dep)
 
 # Of the other archives the linker takes what a client calls; tests/clients/c/symbols.py checks that
 # no server comes along. `nodelete`: threads of the core may outlive dlclose.
 flotilla_so = shared_library('flotilla', 'shared.c',
   version: '1.0.0', soversion: '1', install: true,
   implicit_include_directories: false, include_directories: root_inc,
-  link_whole: library_lib, link_with: [rpc_lib, rpc_proto_lib],
-  dependencies: rpc_uses + rpc_private + grpc_shared_dep,
+  link_whole: library_lib, link_with: [ledger_rpc_lib, rpc_lib, rpc_proto_lib],
+  dependencies: [ledger_dep] + rpc_uses + rpc_private + grpc_shared_dep,
   link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'flotilla.map',
               '-Wl,-z,nodelete'],
   link_depends: 'flotilla.map')

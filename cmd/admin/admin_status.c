@@ -21,6 +21,7 @@
 #include "cmd/admin/node_names.h"
 #include "cmd/admin/way_out.h"
 #include "cmd/commands.h"
+#include "layers/ledger/rpc/paused_report.h"
 #include "placement/report/backlog.h"
 #include "placement/report/health.h"
 #include "program/common.h"
@@ -29,7 +30,6 @@
 #include "rpc/link/other_protocol.h"
 #include "rpc/link/protocol_probe.h"
 #include "rpc/node/blockers.h"
-#include "rpc/node/paused_report.h"
 #include "rpc/placement/placement_client.h"
 
 /* A node on the loop thread's way answers in milliseconds; a frozen one would take for ever. */
@@ -442,10 +442,10 @@ static void name_paused_ledgers(struct status_command *command, struct buf *line
         (struct rpc_client **)memory_alloc((command->count + 1) * sizeof(*nodes));
     for (uint32_t i = 0; i < command->count; i++)
         nodes[i] = command->nodes[i].ok ? command->nodes[i].client : NULL;
-    const struct rpc_ledger_question question = {
+    const struct ledger_question question = {
         command->loop, nodes,    command->count,      command->options.timeout_ms * 1000,
         command,       ask_time, add_abandoned_ledger};
-    rpc_node_report_paused_ledgers(&question, command->json, lines);
+    ledger_report_paused(&question, command->json, lines);
     memory_free((void *)nodes);
 }
 

@@ -29,13 +29,13 @@ static uint32_t read_number(struct console_parameters *parameters, const char *n
     return (uint32_t)console_number(parameters, name, bounds);
 }
 
-static struct kv_view_parameters read_parameters(struct console_parameters *parameters,
-                                                 struct texts *texts) {
+static struct console_reading_parameters read_parameters(struct console_parameters *parameters,
+                                                         struct texts *texts) {
     static const char *const truths[] = {"false", "true", NULL};
     const struct console_bounds any = {0, UINT32_MAX, 0};
-    const struct console_bounds page = {1, KV_VIEW_PAGE_MAX, PAGE_DEFAULT};
+    const struct console_bounds page = {1, CONSOLE_READING_PAGE_MAX, PAGE_DEFAULT};
     const struct console_bounds version = {0, UINT64_MAX - 1, 0};
-    struct kv_view_parameters read;
+    struct console_reading_parameters read;
     read.key = read_bytes(parameters, "key", &texts->key);
     read.prefix = read_bytes(parameters, "prefix", &texts->prefix);
     read.is_of_tuple = console_choice(parameters, "tuple", truths) == 1;
@@ -57,7 +57,7 @@ static void ask(void *ctx, const struct rpc_console_query *query, rpc_console_an
     const struct console_view *view = console_view_of(query);
     struct console_parameters parameters = {.query = query};
     struct texts texts = {0};
-    const struct kv_view_parameters read = read_parameters(&parameters, &texts);
+    const struct console_reading_parameters read = read_parameters(&parameters, &texts);
     if (!view || !view->read)
         done(done_ctx,
              &(struct rpc_status){RPC_UNIMPLEMENTED, SLICE_LITERAL("unknown view or parameter")},
@@ -67,7 +67,7 @@ static void ask(void *ctx, const struct rpc_console_query *query, rpc_console_an
              &(struct rpc_status){RPC_INVALID_ARGUMENT, slice_from_buf(&parameters.error)},
              SLICE_EMPTY);
     else
-        kv_view_read(view->read, query, &read, done, done_ctx);
+        console_reading_begin(view->read, query, &read, done, done_ctx);
     buf_done(&texts.key);
     buf_done(&texts.prefix);
     buf_done(&texts.ledger);

@@ -1,5 +1,5 @@
 /* A node's part of the views of data. Placement may read no rows, so its leader passes each query
- * to a node (data_relay.h), which reads in the viewer's name (rpc/kv/views/views.h).
+ * to a node (data_relay.h), which reads in the viewer's name (layers/console/reading/views.h).
  * Threads: the loop thread. */
 #ifndef FLOTILLA_CONSOLE_DATA_H
 #define FLOTILLA_CONSOLE_DATA_H

@@ -5,9 +5,9 @@
 
 #include "layers/console/cluster.h"
 #include "layers/console/parameters.h"
+#include "layers/console/reading/views.h"
 #include "layers/console/relay.h"
 #include "layers/console/routers.h"
-#include "rpc/kv/views/views.h"
 #include "rpc/security/viewer.h"
 
 #define CONSOLE_API "/api/v1/"
@@ -31,7 +31,8 @@ struct console_view {
     const char *parameters[RPC_CONSOLE_PARAMETERS_MAX]; /* NULL at the end */
     bool without_leader; /* what any member knows of it is worth telling */
     bool from_node;      /* the leader asks a node first; it has no parameters */
-    kv_view_fn *read;    /* in place of `answer`: a view of data, which a node reads (data.h) */
+    console_reading_fn
+        *read; /* in place of `answer`: a view of data, which a node reads (data.h) */
 };
 
 extern const struct console_view console_views[];

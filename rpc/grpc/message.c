@@ -45,15 +45,14 @@ static uint32_t unknown_field(const ProtobufCMessage *message, const char **ret_
     return 0;
 }
 
-enum status rpc_message_unpack_response(struct arena *arena,
-                                        const ProtobufCMessageDescriptor *descriptor,
-                                        struct slice bytes, struct buf *error,
-                                        ProtobufCMessage **ret_message) {
+enum status rpc_message_unpack_response_within(struct arena *arena,
+                                               struct rpc_message_limits limits, struct slice bytes,
+                                               struct buf *error, ProtobufCMessage **ret_message) {
+    const ProtobufCMessageDescriptor *descriptor = limits.type;
     ProtobufCAllocator allocator = {
         .alloc = arena_allocate, .free = arena_release, .allocator_data = arena};
     static const uint8_t nothing[1];
-    enum status status =
-        rpc_message_check(rpc_message_limits_of(descriptor), descriptor, bytes, error);
+    enum status status = rpc_message_check(&limits, descriptor, bytes, error);
     if (status != STATUS_OK) return STATUS_INVALID; /* the text tells them apart */
     ProtobufCMessage *message = protobuf_c_message_unpack(descriptor, &allocator, bytes.len,
                                                           bytes.len ? bytes.data : nothing);
@@ -65,12 +64,11 @@ enum status rpc_message_unpack_response(struct arena *arena,
     return STATUS_OK;
 }
 
-enum status rpc_message_unpack_request(struct arena *arena,
-                                       const ProtobufCMessageDescriptor *descriptor,
-                                       struct slice bytes, struct buf *error,
-                                       ProtobufCMessage **ret_message) {
+enum status rpc_message_unpack_request_within(struct arena *arena, struct rpc_message_limits limits,
+                                              struct slice bytes, struct buf *error,
+                                              ProtobufCMessage **ret_message) {
     ProtobufCMessage *message = NULL;
-    enum status status = rpc_message_unpack_response(arena, descriptor, bytes, error, &message);
+    enum status status = rpc_message_unpack_response_within(arena, limits, bytes, error, &message);
     if (status != STATUS_OK) return status;
     const char *where = NULL;
     uint32_t tag = unknown_field(message, &where);
@@ -83,6 +81,22 @@ enum status rpc_message_unpack_request(struct arena *arena,
     }
     *ret_message = message;
     return STATUS_OK;
+}
+
+enum status rpc_message_unpack_request(struct arena *arena,
+                                       const ProtobufCMessageDescriptor *descriptor,
+                                       struct slice bytes, struct buf *error,
+                                       ProtobufCMessage **ret_message) {
+    return rpc_message_unpack_request_within(arena, rpc_message_limits_of(descriptor), bytes, error,
+                                             ret_message);
+}
+
+enum status rpc_message_unpack_response(struct arena *arena,
+                                        const ProtobufCMessageDescriptor *descriptor,
+                                        struct slice bytes, struct buf *error,
+                                        ProtobufCMessage **ret_message) {
+    return rpc_message_unpack_response_within(arena, rpc_message_limits_of(descriptor), bytes,
+                                              error, ret_message);
 }
 
 const void *rpc_response_unpack(struct rpc_status *status, struct arena *arena,

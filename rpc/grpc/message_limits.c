@@ -5,12 +5,10 @@
 #include "flotilla/v1/activity.pb-c.h"
 #include "flotilla/v1/auth.pb-c.h"
 #include "flotilla/v1/kv.pb-c.h"
-#include "flotilla/v1/ledger.pb-c.h"
 #include "flotilla/v1/member.pb-c.h"
 #include "flotilla/v1/metrics.pb-c.h"
 #include "flotilla/v1/node.pb-c.h"
 #include "flotilla/v1/placement.pb-c.h"
-#include "layers/ledger/limits.h"
 #include "placement/limits.h"
 #include "placement/view/gateways.h"
 #include "range/activity.h"
@@ -28,12 +26,11 @@
 /* Messages inside messages: Pipe, call, Write, operation, add, bound. */
 #define DEPTH_MAX 8u
 
-/* A little more than what is allowed passes here, so that the service says which limit it is. */
-#define SLACK 64u
+#define SLACK RPC_MESSAGE_SLACK
 #define SMALL_BYTES RPC_SMALL_REQUEST_BYTES_MAX
 /* The most fields of one element, itself included: an add with both bounds, a report without its
  * descriptor, a descriptor, a replica. */
-#define PART_FIELDS 12u
+#define PART_FIELDS RPC_MESSAGE_PART_FIELDS
 #define REPORT_FIELDS 17u
 #define DESCRIPTOR_FIELDS 12u
 #define REPLICA_FIELDS 6u
@@ -60,9 +57,6 @@
      RANGE_SLOW_WRITES_MAX * (1 + RANGE_SLOW_STAGES) + RPC_LOCK_WAITS_MAX +  \
      CLIENT_WRITES_ELEMENTS)
 #define LISTED_ELEMENTS (RPC_ACTIVITY_PAGE_MAX * (2 + RPC_ACTIVITY_KEYS_MAX))
-/* Transfers with their legs, guards and operations; or a page of records or entries. */
-#define LEDGER_ELEMENTS (LEDGER_BATCH_MAX * 32u + WRITE_ELEMENTS)
-#define LEDGER_FIELDS (LEDGER_ELEMENTS * PART_FIELDS)
 #define RETIRED_ELEMENTS (2 * PLACEMENT_NODE_RECORDS_MAX) /* an id and a name for each node */
 /* The map is bounded by its bytes: no range takes less than forty, with three replicas. */
 #define MAP_ELEMENTS (RPC_MESSAGE_BYTES_MAX / 10u)
@@ -101,31 +95,6 @@
       SLACK + 9 * ROUTER_STATEMENT_ENTRIES_MAX)                                                    \
     X(balance_request, SMALL_BYTES, 0, SLACK)                                                      \
     X(balance_response, SMALL_BYTES, 0, SLACK)                                                     \
-    X(open_account_request, SMALL_BYTES, 0, SLACK)                                                 \
-    X(update_account_request, SMALL_BYTES, 0, SLACK)                                               \
-    X(get_account_request, SMALL_BYTES, 0, SLACK)                                                  \
-    X(account_response, SMALL_BYTES, 0, SLACK)                                                     \
-    X(list_accounts_request, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                \
-    X(trial_balance_request, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                \
-    X(trial_balance_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)               \
-    X(list_transfers_request, SMALL_BYTES, 0, SLACK)                                               \
-    X(list_transfers_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)              \
-    X(archive_entries_request, SMALL_BYTES, 0, SLACK)                                              \
-    X(transfer_name, SMALL_BYTES, 0, SLACK)                                                        \
-    X(list_pending_request, SMALL_BYTES, 0, SLACK)                                                 \
-    X(list_changes_request, SMALL_BYTES, 0, SLACK)                                                 \
-    X(redact_account_request, SMALL_BYTES, 0, SLACK)                                               \
-    X(account_statement_request, SMALL_BYTES, 0, SLACK)                                            \
-    X(transfer_request, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                     \
-    X(transfer_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                    \
-    X(transfer_batch_request, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)               \
-    X(transfer_batch_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)              \
-    X(import_transfers_request, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)             \
-    X(list_accounts_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)               \
-    X(list_pending_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                \
-    X(list_changes_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                \
-    X(redact_account_response, SMALL_BYTES, 0, SLACK)                                              \
-    X(account_statement_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)           \
     X(get_policy_request, SMALL_BYTES, 0, SLACK)                                                   \
     X(get_policy_response, RPC_MESSAGE_BYTES_MAX, RETIRED_ELEMENTS, 3 * RETIRED_ELEMENTS + SLACK)  \
     X(login_request, SMALL_BYTES, 0, SLACK)                                                        \
@@ -202,15 +171,12 @@ static const struct rpc_message_limits rows[] = {
 #undef ROW
 };
 
-/* Of other packages: etcd's, for the comparing benchmark. */
-static const struct rpc_message_limits others = {
-    .bytes_max = RPC_MESSAGE_BYTES_MAX, .elements_max = 1u << 20, .fields_max = 1u << 22};
-
-const struct rpc_message_limits *rpc_message_limits_of(const ProtobufCMessageDescriptor *type) {
+struct rpc_message_limits rpc_message_limits_of(const ProtobufCMessageDescriptor *type) {
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-        if (rows[i].type == type) return &rows[i];
+        if (rows[i].type == type) return rows[i];
     ASSERT(strncmp(type->name, "flotilla.", 9) != 0); /* a new message needs a row */
-    return &others;
+    /* Of other packages: etcd's. */
+    return (struct rpc_message_limits){type, RPC_MESSAGE_BYTES_MAX, 1U << 20, 1U << 22};
 }
 
 const struct rpc_message_limits *rpc_message_limits_at(size_t idx) {

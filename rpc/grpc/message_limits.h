@@ -6,8 +6,14 @@
 
 #include <protobuf-c/protobuf-c.h>
 
+#include "base/containers/arena.h"
 #include "base/slice.h"
 #include "base/status.h"
+
+/* A little more than what is allowed passes here, so that the service says which limit it is. */
+#define RPC_MESSAGE_SLACK 64U
+/* The most fields of one guard or operation, itself included: an add with both bounds. */
+#define RPC_MESSAGE_PART_FIELDS 12U
 
 struct rpc_message_limits {
     const ProtobufCMessageDescriptor *type;
@@ -17,8 +23,8 @@ struct rpc_message_limits {
 };
 
 /* The row of a type (the table is in the .c file). Every type of flotilla.v1 that is received has
- * one; other packages' have bounds in common. */
-const struct rpc_message_limits *rpc_message_limits_of(const ProtobufCMessageDescriptor *type);
+ * one, there or in a layer's table; other packages' have bounds in common. */
+struct rpc_message_limits rpc_message_limits_of(const ProtobufCMessageDescriptor *type);
 /* The rows from 0 on; NULL after the last. */
 const struct rpc_message_limits *rpc_message_limits_at(size_t idx);
 
@@ -28,5 +34,14 @@ const struct rpc_message_limits *rpc_message_limits_at(size_t idx);
 enum status rpc_message_check(const struct rpc_message_limits *limits,
                               const ProtobufCMessageDescriptor *type, struct slice bytes,
                               struct buf *error) MUST_CHECK;
+
+/* As the functions of message.h, for a type whose row is in a layer's table. */
+enum status rpc_message_unpack_request_within(struct arena *arena, struct rpc_message_limits limits,
+                                              struct slice bytes, struct buf *error,
+                                              ProtobufCMessage **ret_message) MUST_CHECK;
+enum status rpc_message_unpack_response_within(struct arena *arena,
+                                               struct rpc_message_limits limits, struct slice bytes,
+                                               struct buf *error,
+                                               ProtobufCMessage **ret_message) MUST_CHECK;
 
 #endif

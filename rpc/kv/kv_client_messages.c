@@ -1,8 +1,8 @@
 /* The client's half of kv_messages.h. */
 #include "base/assert.h"
+#include "rpc/kv/amounts.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
-#include "rpc/kv/ledger/amounts.h"
 
 /* ---- requests ---- */
 

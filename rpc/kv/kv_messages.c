@@ -3,8 +3,8 @@
 #include "base/assert.h"
 #include "base/printable.h"
 #include "router/reply_text.h"
+#include "rpc/kv/amounts.h"
 #include "rpc/kv/kv_service.h"
-#include "rpc/kv/ledger/amounts.h"
 #include "txn/safeguards.h"
 
 _Static_assert((int)FLOTILLA__V1__REFUSAL__REFUSAL_GUARD == (int)TXN_REFUSED_GUARD &&

@@ -16,9 +16,8 @@
 #include "rpc/kv/hinter.h"
 #include "rpc/kv/intake.h"
 #include "rpc/kv/kv_messages.h"
-#include "rpc/kv/ledger/service.h"
-#include "rpc/kv/ledger/statement_service.h"
 #include "rpc/kv/service_internal.h"
+#include "rpc/kv/statement_service.h"
 #include "rpc/kv/txn/piped.h"
 #include "rpc/link/other_protocol.h"
 
@@ -31,8 +30,6 @@
 /* For the calls that a client has sent before it hears that the server stops. */
 #define LEAVING_US 200000u
 #define SPARE_MAX 4096u
-/* The unary methods that a pipe takes. Their answers must be small. Clients follow this list. */
-#define PIPED_METHODS "/flotilla.v1.Ledger/Transfer,/flotilla.v1.Ledger/VoidTransfer"
 
 struct kv_pipe {
     struct kv_service *service;
@@ -106,7 +103,8 @@ struct kv_service {
     struct lease_service *leases;
     struct lock_service *locks;
     struct statement_service *statements;
-    struct ledger_service *ledgers;
+    const struct kv_layer *layer; /* NULL: none */
+    void *layer_service;
     struct role_service *role;
     struct list_node pipes;
     struct list_node dirty;
@@ -444,11 +442,18 @@ static void on_piped_unary_done(void *ctx, const struct rpc_status *status, stru
     finish_piped(pending, &reply);
 }
 
+static const char *piped_methods(const struct kv_service *service) {
+    return service->layer ? service->layer->piped_methods : "";
+}
+
 static void pipe_unary(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
                        struct rpc_timing timing, uint64_t timeout_us) {
-    if (!rpc_methods_include(SLICE_LITERAL(PIPED_METHODS), call->unary->method)) {
-        pipe_refuse(pipe, call->id, timing,
-                    SLICE_LITERAL("call this method directly; a pipe takes only " PIPED_METHODS));
+    const char *methods = piped_methods(pipe->service);
+    if (!rpc_methods_include(slice_from_text(methods), call->unary->method)) {
+        struct buf text = {0};
+        buf_printf(&text, "call this method directly; a pipe takes only %s", methods);
+        pipe_refuse(pipe, call->id, timing, slice_from_buf(&text));
+        buf_done(&text);
         return;
     }
     const struct rpc_piped_call piped = {.method = call->unary->method,
@@ -629,13 +634,13 @@ static void on_pipe_open(void *ctx, struct rpc_stream *stream) {
                   &transaction_events);
     list_init(&pipe->in_dirty);
     list_push_back(&service->pipes, &pipe->in_service);
-    rpc_stream_accept_pipe(stream, PIPED_METHODS, &pipe_events, pipe);
+    rpc_stream_accept_pipe(stream, piped_methods(service), &pipe_events, pipe);
 }
 
 /* ---- the service ---- */
 
 struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *server,
-                                  struct router *router) {
+                                  struct router *router, const struct kv_layer *layer) {
     struct kv_service *service = MEMORY_NEW(struct kv_service);
     service->backend = (struct kv_backend){loop, server, router, lease_recent_holds_new()};
     service->ready = true;
@@ -668,7 +673,8 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
     service->leases = lease_service_new(&service->backend, &service->ready);
     service->locks = lock_service_new(&service->backend, &service->ready);
     service->statements = statement_service_new(&service->backend, &service->ready);
-    service->ledgers = ledger_service_new(&service->backend, &service->ready);
+    service->layer = layer;
+    if (layer) service->layer_service = layer->service_new(&service->backend, &service->ready);
     service->watches = watch_service_new(loop, server, router);
     rpc_loop_add_hook(loop, &service->hook);
     return service;
@@ -697,7 +703,8 @@ void kv_service_refuse_streams(struct kv_service *service, struct slice why) {
 
 void kv_service_free(struct kv_service *service) {
     if (!service) return;
-    ledger_service_free(service->ledgers);     /* it answers the paused calls of pipes */
+    /* The layer answers the calls of pipes that it still holds. */
+    if (service->layer) service->layer->service_free(service->layer_service);
     ASSERT_CMP(service->pending_count, ==, 0); /* the router was freed first */
     ASSERT(list_empty(&service->pipes));       /* and the server before it */
     rpc_loop_remove_hook(service->backend.loop, &service->hook);

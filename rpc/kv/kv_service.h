@@ -7,6 +7,7 @@
 
 #include "router/router.h"
 #include "rpc/grpc/server/server.h"
+#include "rpc/kv/layer.h"
 
 struct kv_service;
 struct placement_client;
@@ -18,9 +19,9 @@ struct rpc_node_client;
  *   order at stop:  rpc_server_free → router_free → kv_service_free
  *
  * so that calls are cancelled first and every request that the router still holds is answered while
- * the service is there to hear it. */
+ * the service is there to hear it. `layer` is borrowed; NULL: none. */
 struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *server,
-                                  struct router *router);
+                                  struct router *router, const struct kv_layer *layer);
 void kv_service_free(struct kv_service *service);
 
 /* Before the server starts: pipes that ask for hints get them (rpc/kv/hinter.h). `nodes` is that of

@@ -1,7 +1,7 @@
 #include "rpc/kv/lease_client.h"
 
+#include "rpc/kv/amounts.h"
 #include "rpc/kv/kv_messages.h"
-#include "rpc/kv/ledger/amounts.h"
 
 const char *kv_lease_method(enum lease_op op) {
     static const char *const paths[] = {

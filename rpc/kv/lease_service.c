@@ -3,10 +3,10 @@
 #include "base/prng.h"
 #include "leases/leases.h"
 #include "rpc/grpc/server/timing.h"
+#include "rpc/kv/amounts.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/lease_client.h"
-#include "rpc/kv/ledger/amounts.h"
 #include "rpc/kv/service_internal.h"
 #include "rpc/security/tls/tls.h"
 

@@ -1,4 +1,5 @@
-/* The parts of the service flotilla.v1.KeyValue (kv_service.h), file by file. */
+/* The parts of the service flotilla.v1.KeyValue (kv_service.h), file by file. The services of
+ * layers use them too. */
 #ifndef FLOTILLA_RPC_KV_SERVICE_INTERNAL_H
 #define FLOTILLA_RPC_KV_SERVICE_INTERNAL_H
 
@@ -136,7 +137,7 @@ void kv_serve_split_keys(const struct kv_backend *backend, struct rpc_call *rpc,
 void kv_serve_current_version(const struct kv_backend *backend, struct rpc_call *call,
                               struct slice bytes);
 
-/* ledger/look_up_service.c: likewise for KeyValue.LookUp. */
+/* look_up_service.c: likewise for KeyValue.LookUp. */
 void kv_serve_look_up(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
 
 /* txn/service.c: Transact and Status of flotilla.v1.KeyValue: a part of kv_service.h, with its

@@ -24,6 +24,7 @@
 
 struct router;
 struct rpc_node;
+struct rpc_viewer;
 
 /* Adds the service to a server that has not started yet. Until rpc_node_start its streams are
  * refused with UNAVAILABLE. */
@@ -48,6 +49,18 @@ void rpc_node_keep_streams(struct rpc_node *node);
 /* `identity` has both ids; it is given to the server as well. */
 void rpc_node_start(struct rpc_node *node, struct range_store *store,
                     const struct rpc_identity *identity);
+/* A layer's search of the node's rows, which Node/Status makes in place of its own answer. The
+ * layer puts what it finds into the response, in the arena. */
+struct rpc_node_search {
+    struct range_store *store;
+    struct storage_engine *engine;
+    const struct rpc_viewer *viewer;
+    struct slice from; /* the caller's cursor */
+};
+struct Flotilla__V1__StatusResponse;
+typedef void rpc_node_search_fn(const struct rpc_node_search *search, struct arena *arena,
+                                struct Flotilla__V1__StatusResponse *response);
+
 /* What Node/Status says beside what the store and the address book know (node_status.c). */
 enum rpc_node_state { RPC_NODE_STARTING, RPC_NODE_SERVING, RPC_NODE_STOPPING };
 struct rpc_node_facts {
@@ -59,6 +72,7 @@ struct rpc_node_facts {
     bool disk_at_reserve;
     struct budget budget;
     struct storage_engine *engine; /* NULL: the node does not serve */
+    rpc_node_search_fn *search;    /* NULL: none */
 };
 typedef void rpc_node_facts_fn(void *ctx, struct rpc_node_facts *ret_facts);
 /* Before the server starts; called on the loop thread, once per question. */

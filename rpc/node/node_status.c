@@ -10,7 +10,6 @@
 #include "rpc/link/other_protocol.h"
 #include "rpc/node/lock_wait_messages.h"
 #include "rpc/node/node_internal.h"
-#include "rpc/node/paused_ledgers.h"
 #include "rpc/security/viewer.h"
 
 #define STATUS_METHOD "/flotilla.v1.Node/Status"
@@ -186,14 +185,14 @@ static void add_waits(struct rpc_node *node, struct answer *answer,
     response->lock_waits = answer->waits;
 }
 
-static void add_paused_ledgers(struct rpc_node *node, struct answer *answer,
-                               ProtobufCBinaryData from, Flotilla__V1__StatusResponse *response) {
+static void add_search(struct rpc_node *node, struct answer *answer, ProtobufCBinaryData from,
+                       Flotilla__V1__StatusResponse *response) {
     struct rpc_node_facts facts = {0};
     if (node->facts) node->facts(node->facts_ctx, &facts);
-    const struct rpc_ledger_search search = {atomic_load(&node->store), facts.engine,
-                                             &answer->viewer, slice_make(from.data, from.len)};
-    if (search.store && search.engine)
-        response->paused_ledgers = rpc_node_find_paused_ledgers(&search, &answer->arena);
+    const struct rpc_node_search search = {atomic_load(&node->store), facts.engine, &answer->viewer,
+                                           slice_make(from.data, from.len)};
+    if (search.store && search.engine && facts.search)
+        facts.search(&search, &answer->arena, response);
 }
 
 _Static_assert((int)RPC_NODE_STOPPING == (int)FLOTILLA__V1__NODE_STATE__NODE_STATE_STOPPING &&
@@ -210,7 +209,7 @@ void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice reque
     const Flotilla__V1__StatusRequest *asked =
         rpc_call_unpack(call, &answer.arena, &flotilla__v1__status_request__descriptor, request);
     if (asked && asked->paused_ledgers_from.len > 0) {
-        add_paused_ledgers(node, &answer, asked->paused_ledgers_from, &response);
+        add_search(node, &answer, asked->paused_ledgers_from, &response);
         rpc_call_reply_message(call, &response.base);
     } else if (asked) {
         response.cluster_id = node->identity.cluster_id;

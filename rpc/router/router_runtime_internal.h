@@ -46,8 +46,6 @@ struct router_runtime {
     struct prng reaper_prng;
     struct lease_sweeper *sweeper;
     struct rpc_timer sweeper_timer;
-    struct ledger_expirer *expirer;
-    struct rpc_timer expirer_timer;
     struct router_record_gc *record_gc;
     pthread_t record_reader;
     bool reads_records; /* that thread has record_gc, until it is joined */

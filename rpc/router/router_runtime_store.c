@@ -1,7 +1,6 @@
 /* A node's own router: it asks the store directly, and ends what dead routers have left there. */
 #include "base/assert.h"
 #include "base/telemetry/process.h"
-#include "layers/ledger/jobs/expirer.h"
 #include "leases/reaper.h"
 #include "leases/sweeper.h"
 #include "router/record_gc.h"
@@ -82,24 +81,6 @@ static void start_sweeper(struct router_runtime *runtime) {
     turn_sweeper(&runtime->sweeper_timer);
 }
 
-static void turn_expirer(struct rpc_timer *timer) {
-    struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, expirer_timer);
-    rpc_timer_start(runtime->loop, timer, ledger_expirer_turn(runtime->expirer, runtime->store));
-}
-
-static void submit_for_expirer(void *ctx, const struct router_request *request,
-                               router_done_fn *done, void *done_ctx) {
-    const struct router_runtime *runtime = ctx;
-    router_submit(runtime->router, request, rpc_loop_now_us(runtime->loop), done, done_ctx);
-}
-
-static void start_expirer(struct router_runtime *runtime) {
-    const struct router_port port = {runtime, submit_for_expirer, reaper_now_us};
-    runtime->expirer = ledger_expirer_new(&port, clock_system(), prng_seed_from_system());
-    runtime->expirer_timer.fire = turn_expirer;
-    turn_expirer(&runtime->expirer_timer);
-}
-
 static void follow_version(struct rpc_timer *timer) {
     struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, version_timer);
     runtime->store_version = range_store_version(runtime->store);
@@ -128,7 +109,6 @@ void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
     sweep_orphans(&runtime->sweep_timer);
     start_reaper(runtime);
     start_sweeper(runtime);
-    start_expirer(runtime);
 }
 
 void router_runtime_unset_store(struct router_runtime *runtime) {
@@ -141,9 +121,6 @@ void router_runtime_unset_store(struct router_runtime *runtime) {
     rpc_timer_stop(runtime->loop, &runtime->sweeper_timer);
     lease_sweeper_free(runtime->sweeper);
     runtime->sweeper = NULL;
-    rpc_timer_stop(runtime->loop, &runtime->expirer_timer);
-    ledger_expirer_free(runtime->expirer);
-    runtime->expirer = NULL;
     if (runtime->reads_records) ASSERT(pthread_join(runtime->record_reader, NULL) == 0);
     runtime->reads_records = false;
     rpc_node_client_unset_store(runtime->nodes);

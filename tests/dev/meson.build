@@ -18,7 +18,7 @@ libraries = [base_lib, storage_lib, storage_rocksdb_lib, raft_host_lib, txn_lib,
              placement_lib, rpc_lib, rpc_etcd_lib, http_lib, library_lib, bench_lib, cmd_lib,
              backup_lib, rpc_backup_lib, etcd_import_lib, etcd_json_lib, etcd_kv_lib, etcd_lock_lib,
              etcd_watch_lib, rpc_gateway_lib, program_lib, console_lib, server_lib, ledger_lib,
-             text_lib, ledger_files_lib]
+             ledger_rpc_lib, text_lib, ledger_files_lib]
 
 # Raft's core is one state machine, whose files may call each other.
 foreach library : libraries

@@ -28,7 +28,7 @@ void serve(uint16_t port) {
     (void)snprintf(address, sizeof(address), "127.0.0.1:%u", port);
     struct rpc_server_config config = {.listen = address};
     server = rpc_server_new(loop, &config);
-    service = kv_service_new(loop, server, fake.router);
+    service = kv_service_new(loop, server, fake.router, NULL);
     cr_assert_eq(rpc_server_start(server, &error), STATUS_OK, "%.*s", (int)error.len,
                  (const char *)error.data);
     (void)snprintf(address, sizeof(address), "127.0.0.1:%u", rpc_server_port(server));
