@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/hex.h"
 
 static cJSON *made(cJSON *item) {
     if (!item) fatal("out of memory");
@@ -81,7 +82,7 @@ void json_append_escaped(struct buf *text, struct slice bytes) {
     for (size_t i = 0; i < bytes.len; i++) {
         uint8_t byte = bytes.data[i];
         if (byte < 0x20 || byte > 0x7e || byte == '"' || byte == '\\')
-            buf_printf(text, "\\x%02x", byte);
+            hex_append_escape(text, byte);
         else
             buf_append_byte(text, byte);
     }
@@ -102,11 +103,7 @@ void json_add_escaped_or_null(cJSON *parent, const char *name, struct slice byte
 
 void json_add_hex(cJSON *parent, const char *name, struct slice bytes) {
     struct buf text = {0};
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < bytes.len; i++) {
-        buf_append_byte(&text, (uint8_t)digits[bytes.data[i] >> 4]);
-        buf_append_byte(&text, (uint8_t)digits[bytes.data[i] & 0xf]);
-    }
+    hex_append(&text, bytes);
     add_buf_take(parent, name, &text);
 }
 

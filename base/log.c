@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "base/assert.h"
+#include "base/hex.h"
 #include "base/printable.h"
 #include "base/telemetry/log_output.h"
 
@@ -98,7 +99,6 @@ static bool is_plain(uint8_t byte) {
 }
 
 static const char *escape(struct slice bytes, bool keeps_utf8) {
-    static const char hex[] = "0123456789abcdef";
     char *text = ring_slot();
     size_t len = 0;
     if (bytes.len == 0) return "\"\"";
@@ -118,8 +118,8 @@ static const char *escape(struct slice bytes, bool keeps_utf8) {
         } else {
             text[len++] = '\\';
             text[len++] = 'x';
-            text[len++] = hex[bytes.data[i] >> 4];
-            text[len++] = hex[bytes.data[i] & 15];
+            hex_write(slice_make(bytes.data + i, 1), text + len);
+            len += 2;
         }
     }
     ASSERT_CMP(len, <, KEY_TEXT_BYTES_MAX);

@@ -3,6 +3,7 @@ base_sources = files(
   'assert.c',
   'clock.c',
   'codec.c',
+  'hex.c',
   'json.c',
   'log.c',
   'memory.c',

@@ -1,12 +1,14 @@
 #include "base/printable.h"
 
+#include "base/hex.h"
+
 #define REPLACEMENT_CHARACTER 0xfffdU
 
 /* Appends the front of `rest`, which is not printable, and returns how many bytes it took. */
 typedef size_t escape_fn(struct buf *out, struct slice rest);
 
 static size_t escape_byte(struct buf *out, struct slice rest) {
-    buf_printf(out, "\\x%02x", rest.data[0]);
+    hex_append_escape(out, rest.data[0]);
     return 1;
 }
 

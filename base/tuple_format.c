@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/printable.h"
 #include "base/tuple.h"
 
@@ -74,7 +75,7 @@ static void format_string(struct buf *out, enum tuple_type type, struct slice by
         const uint8_t byte = bytes.data[at];
         const size_t len = printable_character_len(slice_make(bytes.data + at, bytes.len - at));
         if (len == 0 || byte == '"' || byte == '\\' || (len > 1 && type != TUPLE_TEXT)) {
-            buf_printf(out, "\\x%02x", byte);
+            hex_append_escape(out, byte);
             at++;
         } else {
             buf_append(out, slice_make(bytes.data + at, len));

@@ -1,25 +1,19 @@
 #include "program/key_form.h"
 
-#include <ctype.h>
-
 #include "base/config/config_text.h"
+#include "base/hex.h"
 #include "base/memory.h"
 #include "base/prefix.h"
-#include "program/hex.h"
 #include "program/tuple_parse.h"
 
 /* ---- reading ---- */
 
-static bool has_byte_escape_at(struct slice text, size_t at) {
-    return at + 4 <= text.len && text.data[at] == '\\' && text.data[at + 1] == 'x' &&
-           isxdigit(text.data[at + 2]) && isxdigit(text.data[at + 3]);
-}
-
 static bool unescape(struct slice text, struct buf *key) {
     for (size_t at = 0; at < text.len; at++) {
-        if (has_byte_escape_at(text, at)) {
-            (void)kv_parse_hex(slice_make(text.data + at + 2, 2), key); /* it has been checked */
-            at += 3;
+        uint8_t byte;
+        if (hex_read_escape(slice_make(text.data + at, text.len - at), &byte)) {
+            buf_append_byte(key, byte);
+            at += HEX_ESCAPE_BYTES - 1;
             continue;
         }
         if (text.data[at] == '\\') {
@@ -49,7 +43,8 @@ static bool parse_quoted(struct slice text, struct buf *key, struct buf *problem
 
 static bool parse_tuple(struct slice text, struct buf *key, struct buf *problem) {
     if (slice_has_prefix(text, SLICE_LITERAL("\""))) return parse_quoted(text, key, problem);
-    if (has_byte_escape_at(text, 0)) {
+    uint8_t byte;
+    if (hex_read_escape(text, &byte)) {
         buf_printf(problem, "is an escaped key; give --escaped in place of --tuple");
         return false;
     }
@@ -77,7 +72,7 @@ bool key_form_parse(struct key_form form, struct slice text, struct buf *key, st
         return false;
     }
     if (!form.hex) buf_append(key, text);
-    if (!form.hex || kv_parse_hex(text, key)) return true;
+    if (!form.hex || hex_parse(text, key)) return true;
     buf_printf(problem, "is not hexadecimal (pairs of 0-9 and a-f), which --hex requires");
     return false;
 }
@@ -115,8 +110,9 @@ const char *key_form_doubt(struct key_form form, struct slice line, size_t word_
     if (looks_like_tuple(line, word_len))
         return "looks like a tuple, but as text it is none of that tuple's keys; give --tuple, or "
                "--escaped if you mean the text";
+    uint8_t byte;
     for (size_t at = 0; at < word_len; at++)
-        if (has_byte_escape_at(line, at))
+        if (hex_read_escape(slice_make(line.data + at, line.len - at), &byte))
             return "looks escaped, but as text it is another key; give --escaped, and write \\\\ "
                    "if you mean a backslash";
     return NULL;
@@ -151,7 +147,7 @@ bool key_form_escape_tuples(const char *what, char **list, struct buf *error) {
         buf_clear(&key);
         why = tuple_parse(&rest, &key);
         for (size_t i = 0; i < key.len; i++)
-            buf_printf(&escaped, "\\x%02x", key.data[i]);
+            hex_append_escape(&escaped, key.data[i]);
         rest = config_text_trim(rest);
         if (why || rest.len == 0) break;
         if (rest.data[0] != ',') why = "a comma is missing between two tuples";

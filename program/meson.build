@@ -3,7 +3,6 @@ program_sources = files(
   'common.c',
   'confirm.c',
   'dial.c',
-  'hex.c',
   'key_form.c',
   'maintenance.c',
   'output.c',

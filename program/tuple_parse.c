@@ -6,9 +6,9 @@
 
 #include "base/assert.h"
 #include "base/containers/arena.h"
+#include "base/hex.h"
 #include "base/tuple.h"
 #include "clients/c/flotilla.h"
-#include "program/hex.h"
 
 #define DEPTH_MAX 100U /* as in the clients */
 #define INTEGER_BYTES_MAX 255U
@@ -55,8 +55,7 @@ static bool add(struct parser *in, struct flotilla_element element) {
 /* ---- strings ---- */
 
 static bool take_hex(struct parser *in, size_t digits, struct buf *out) {
-    if (in->rest.len < digits || !kv_parse_hex(slice_make(in->rest.data, digits), out))
-        return false;
+    if (in->rest.len < digits || !hex_parse(slice_make(in->rest.data, digits), out)) return false;
     skip(in, digits);
     return true;
 }
@@ -162,7 +161,7 @@ static bool read_uuid(struct slice word, struct buf *out) {
     if (word.len != UUID_TEXT_BYTES) return false;
     for (size_t i = 0; i < sizeof(groups) / sizeof(groups[0]); i++) {
         if (i > 0 && word.data[at++] != '-') return false;
-        if (!kv_parse_hex(slice_make(word.data + at, groups[i]), out)) return false;
+        if (!hex_parse(slice_make(word.data + at, groups[i]), out)) return false;
         at += groups[i];
     }
     return true;

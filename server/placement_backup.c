@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/hex.h"
 #include "base/resources/whole_file.h"
 #include "program/common.h"
-#include "program/hex.h"
 #include "program/maintenance.h"
 #include "server/identity/member_identity.h"
 #include "server/startup.h"
@@ -49,7 +49,7 @@ static enum status fetch(const char *addresses, struct buf *bytes, struct buf *e
     if (maintenance_open(&session, addresses))
         answer = maintenance_ask_placement(&session, &request);
     const char *hex = cJSON_GetStringValue(cJSON_GetObjectItem(answer, "backup"));
-    bool ok = hex && kv_parse_hex(slice_from_text(hex), bytes);
+    bool ok = hex && hex_parse(slice_from_text(hex), bytes);
     if (session.refusal == STATUS_TOO_LARGE) ok = fetch_large(&session, bytes);
     if (!ok) {
         buf_printf(error, "no backup from %s: ", addresses);

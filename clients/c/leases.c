@@ -1,12 +1,10 @@
 /* Leases and holds. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "base/hex.h"
 #include "clients/c/internal.h"
 #include "clients/c/retry.h"
-
-#define HOLD_ID_DIGITS (FLOTILLA_HOLD_ID_BYTES - 1)
 
 #define SAME_STATE(name) \
     _Static_assert((int)FLOTILLA_HOLD_##name == LEASE_HOLD_##name, "it is passed on as it is")
@@ -277,9 +275,8 @@ void flotilla_hold_id_format(int64_t hold, char ret_text[FLOTILLA_HOLD_ID_BYTES]
 }
 
 bool flotilla_hold_id_parse(const char *text, int64_t *ret_hold) {
-    if (strlen(text) != HOLD_ID_DIGITS || strspn(text, "0123456789abcdefABCDEF") != HOLD_ID_DIGITS)
-        return false;
-    int64_t hold = (int64_t)strtoull(text, NULL, 16);
-    if (hold != 0) *ret_hold = hold;
-    return hold != 0;
+    uint64_t hold;
+    if (!hex_parse_id(slice_from_text(text), &hold) || hold == 0) return false;
+    *ret_hold = (int64_t)hold;
+    return true;
 }

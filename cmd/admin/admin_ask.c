@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/table.h"
 #include "cmd/admin/print.h"
 #include "program/common.h"
 #include "program/dial.h"
-#include "program/hex.h"
 
 #define WATCH_US 1000000u
 #define ELECTION_PAUSE_US 100000u
@@ -155,7 +155,7 @@ const char *admin_text(const cJSON *object, const char *name) {
 void admin_append_unescaped(struct buf *bytes, const cJSON *object, const char *name) {
     for (const char *at = admin_text(object, name); *at;) {
         bool escaped = at[0] == '\\' && strnlen(at, 4) == 4;
-        if (!escaped || !kv_parse_hex(slice_make(at + 2, 2), bytes))
+        if (!escaped || !hex_parse(slice_make(at + 2, 2), bytes))
             buf_append_byte(bytes, (uint8_t)*at);
         at += escaped ? 4 : 1;
     }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/hex.h"
 #include "base/memory.h"
 #include "base/table.h"
 #include "cmd/admin/admin.h"
@@ -168,7 +169,7 @@ static bool read_pages(struct listing *listing) {
         take_page(listing, admin_item(listing->asker.json, "ranges"));
         buf_clear(&next);
         struct slice hex = slice_from_text(admin_text(listing->asker.json, "next"));
-        if (hex.len == 0 || !kv_parse_hex(hex, &next)) break;
+        if (hex.len == 0 || !hex_parse(hex, &next)) break;
         request.start = slice_from_buf(&next);
     }
     buf_done(&next);

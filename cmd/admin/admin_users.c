@@ -6,6 +6,7 @@
 #include "base/access/access_grant.h"
 #include "base/access/access_limits.h"
 #include "base/assert.h"
+#include "base/hex.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/replacement.h"
@@ -231,7 +232,7 @@ static void show_audited_tuples(struct key_form form, struct admin_asker *asker)
     for (; rule; rule = rule->next) {
         struct buf prefix = buf_from_slice(slice_from_text(admin_text(rule, "prefix")));
         /* Only one of the two fields is there, and placement has written it. */
-        (void)kv_parse_hex(slice_from_text(admin_text(rule, "prefix_hex")), &prefix);
+        (void)hex_parse(slice_from_text(admin_text(rule, "prefix_hex")), &prefix);
         key_form_quote(form, slice_from_buf(&prefix), &asker->text);
         buf_append_byte(&asker->text, '\n');
         buf_done(&prefix);

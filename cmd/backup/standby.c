@@ -4,8 +4,8 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/telemetry/log_output.h"
 #include "cmd/backup/restore_progress.h"
 #include "cmd/backup/standby_advice.h"
@@ -367,8 +367,8 @@ void standby_step_down(struct job *job) {
 /* 0 unless it is the id of a cluster. */
 static uint64_t successor_of(const struct options *options) {
     const char *text = options->successor ? options->successor : "";
-    if (strlen(text) != 16 || strspn(text, "0123456789abcdefABCDEF") != 16) return 0;
-    return strtoull(text, NULL, 16);
+    uint64_t id;
+    return hex_parse_id(slice_from_text(text), &id) ? id : 0;
 }
 
 static const char *usage_problem(const struct options *options) {

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/hex.h"
 #include "clients/c/retry.h"
 #include "cmd/commands.h"
 #include "cmd/kv/consent.h"
@@ -204,7 +205,7 @@ static bool take_value(const struct kv_session *session, const char *name, struc
     }
     while (text.len > 0 && isspace(text.data[text.len - 1]))
         text.len--;
-    if (kv_parse_hex(text, ret_bytes)) return true;
+    if (hex_parse(text, ret_bytes)) return true;
     common_complain_text(command, "%s is not hexadecimal, which --hex requires", name);
     return false;
 }
@@ -250,25 +251,23 @@ static size_t plain_ascii_len(struct slice bytes) {
     return len;
 }
 
-static void append_escaped(struct buf *out, uint8_t byte, bool hex) {
-    static const char digits[] = "0123456789abcdef";
-    const char text[] = {'\\', 'x', digits[byte >> 4], digits[byte & 15]};
-    buf_append(out, hex ? slice_make(text + 2, 2) : slice_make(text, sizeof(text)));
-}
-
 void kv_append_word(struct buf *out, struct slice bytes, bool hex) {
-    size_t at = hex ? 0 : plain_ascii_len(bytes);
+    if (hex) {
+        hex_append(out, bytes);
+        return;
+    }
+    size_t at = plain_ascii_len(bytes);
     buf_append(out, slice_make(bytes.data, at));
     while (at < bytes.len) {
         uint32_t code_point = 0;
         struct slice rest = slice_make(bytes.data + at, bytes.len - at);
-        size_t len = hex ? 0 : slice_decode_utf8(rest, &code_point);
+        size_t len = slice_decode_utf8(rest, &code_point);
         bool plain = len > 0 && code_point >= 0x20 && code_point != '\\' &&
                      !(code_point >= 0x7f && code_point < 0xa0);
         if (plain)
             buf_append(out, slice_make(rest.data, len));
         else
-            append_escaped(out, rest.data[0], hex);
+            hex_append_escape(out, rest.data[0]);
         at += plain ? len : 1;
     }
 }

@@ -8,7 +8,6 @@
 #define FLOTILLA_CMD_KV_H
 
 #include "program/common.h"
-#include "program/hex.h"
 #include "program/key_form.h"
 #include "router/router.h"
 

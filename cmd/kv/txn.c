@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/config/config_text.h"
+#include "base/hex.h"
 #include "base/text/line_reader.h"
 #include "clients/c/flotilla.h"
 #include "cmd/commands.h"
@@ -606,7 +607,7 @@ static bool decode(struct shell *shell, const char *what, const char *text, bool
         buf_append(ret_bytes, slice_from_text(text));
         return true;
     }
-    if (kv_parse_hex(slice_from_text(text), ret_bytes)) return true;
+    if (hex_parse(slice_from_text(text), ret_bytes)) return true;
     buf_printf(&shell->error, "%s is not hexadecimal (pairs of 0-9 and a-f)", what);
     return false;
 }

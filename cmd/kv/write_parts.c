@@ -1,8 +1,7 @@
 #include "cmd/kv/write_parts.h"
 
-#include <ctype.h>
-
 #include "base/config/quantity.h"
+#include "base/hex.h"
 #include "clients/c/flotilla.h"
 #include "cmd/kv/kv.h"
 
@@ -87,11 +86,10 @@ static bool take_escape(struct reader *in, struct buf *out) {
         in->at++;
         return true;
     }
-    if (c != 'x' || !isxdigit((unsigned char)in->at[1]) || !isxdigit((unsigned char)in->at[2]))
+    if (c != 'x' || strnlen(in->at, 3) < 3 || !hex_parse(slice_make(in->at + 1, 2), out))
         return refuse(in, "inside quotes, a backslash must begin \\\", \\\\ or \\xHH");
-    bool right = kv_parse_hex(slice_make(in->at + 1, 2), out);
     in->at += 3;
-    return right;
+    return true;
 }
 
 static bool take_quoted(struct reader *in, struct slice *ret_key) {
@@ -121,7 +119,7 @@ static bool convert(struct reader *in, struct slice text, struct slice *ret_byte
     struct buf bytes = {0};
     bool right = true;
     if (in->form.hex)
-        right = kv_parse_hex(text, &bytes) || refuse(in, "not hexadecimal, which --hex requires");
+        right = hex_parse(text, &bytes) || refuse(in, "not hexadecimal, which --hex requires");
     else
         buf_append(&bytes, text);
     if (right) *ret_bytes = keep(in, slice_from_buf(&bytes));

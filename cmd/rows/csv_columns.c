@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/config/config_text.h"
+#include "base/hex.h"
 #include "base/json.h"
 #include "cmd/kv/kv.h"
 #include "cmd/rows/csv.h"
@@ -135,7 +136,7 @@ static enum status take_field(const struct csv_record *record, struct csv_column
                               struct buf *bytes, struct buf *error) {
     struct slice text = csv_record_field(record, column.index);
     buf_clear(bytes);
-    if (column.hex ? kv_parse_hex(text, bytes) : json_is_text(text)) {
+    if (column.hex ? hex_parse(text, bytes) : json_is_text(text)) {
         if (!column.hex) buf_append(bytes, text);
         return STATUS_OK;
     }

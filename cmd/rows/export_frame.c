@@ -6,12 +6,12 @@
 #include <stdlib.h>
 
 #include "base/codec.h"
+#include "base/hex.h"
 #include "base/json.h"
 
 #define HEADER_NAME "flotilla_export"
 #define END_NAME "flotilla_export_end"
 #define FORMAT_VERSION 1
-#define CHECKSUM_DIGITS 16u
 
 void export_tally_add(struct export_tally *tally, struct slice key, struct slice value) {
     tally->rows++;
@@ -53,11 +53,8 @@ void export_frame_append_cut_end(struct buf *out, struct export_tally tally, uin
 
 static bool read_checksum(const cJSON *member, uint64_t *ret_checksum) {
     const char *digits = cJSON_GetStringValue(member);
-    if (!digits || strlen(digits) != CHECKSUM_DIGITS ||
-        strspn(digits, "0123456789abcdef") != CHECKSUM_DIGITS)
-        return false;
-    *ret_checksum = strtoull(digits, NULL, 16);
-    return true;
+    return digits && hex_is_lower_case(slice_from_text(digits)) &&
+           hex_parse_id(slice_from_text(digits), ret_checksum);
 }
 
 static bool read_tally(const cJSON *end, struct export_tally *ret_tally) {

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/config/config_text.h"
+#include "base/hex.h"
 #include "base/json.h"
 #include "cmd/kv/kv.h"
 #include "cmd/rows/mongo_id.h"
@@ -142,7 +143,7 @@ static enum status take_member(struct field *field, const cJSON *member, struct 
     buf_clear(field->bytes);
     if (!is_hex) {
         buf_append(field->bytes, text);
-    } else if (!kv_parse_hex(text, field->bytes)) {
+    } else if (!hex_parse(text, field->bytes)) {
         buf_printf(error, "\"%s\" is not hexadecimal (pairs of 0-9 and a-f)", field->hex_name);
         return STATUS_INVALID;
     }

@@ -1,9 +1,9 @@
 #include "cmd/rows/key_prefix.h"
 
 #include "base/assert.h"
+#include "base/hex.h"
 #include "base/prefix.h"
 #include "clients/c/flotilla.h"
-#include "program/hex.h"
 
 /* `number` is big-endian, and begins empty. */
 static void parse_magnitude(struct slice digits, struct buf *number) {
@@ -21,7 +21,7 @@ static void parse_magnitude(struct slice digits, struct buf *number) {
 static void parse_uuid(struct slice text, struct buf *bytes) {
     for (size_t at = 0; at < text.len; at += 2) {
         if (text.data[at] == '-') at++;
-        const bool is_hex = kv_parse_hex(slice_make(text.data + at, 2), bytes);
+        const bool is_hex = hex_parse(slice_make(text.data + at, 2), bytes);
         ASSERT(is_hex);
     }
 }

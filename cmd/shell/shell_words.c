@@ -1,6 +1,4 @@
-#include <ctype.h>
-#include <stdlib.h>
-
+#include "base/hex.h"
 #include "base/memory.h"
 #include "base/printable.h"
 #include "cmd/shell/shell.h"
@@ -8,11 +6,8 @@
 /* `rest` follows a backslash. Appends what they mean, and returns how much of `rest` that took. */
 static size_t take_escape(struct shell_words *words, struct slice rest) {
     const uint8_t *next = rest.data;
-    if (rest.len >= 3 && next[0] == 'x' && isxdigit(next[1]) && isxdigit(next[2])) {
-        const char digits[] = {(char)next[1], (char)next[2], 0};
-        buf_append_byte(&words->text, (uint8_t)strtoul(digits, NULL, 16));
+    if (rest.len >= 3 && next[0] == 'x' && hex_parse(slice_make(next + 1, 2), &words->text))
         return 3;
-    }
     bool escapes = rest.len > 0 && (!words->open_quote || next[0] == '"' || next[0] == '\\');
     buf_append_byte(&words->text, escapes ? next[0] : '\\');
     return escapes ? 1 : 0;

@@ -1,32 +1,26 @@
 #include "cmd/top/top.h"
 
-#include <ctype.h>
 #include <locale.h>
-#include <stdlib.h>
 #include <wchar.h>
 
+#include "base/hex.h"
 #include "base/printable.h"
 #include "base/telemetry/key_counts.h"
 #include "base/tuple.h"
 #include "layers/console/parameters.h"
 #include "range/protocol/key_group.h"
 
-#define ESCAPE_BYTES 4 /* \xHH */
 #define WIDEST_COLUMNS 2u
 #define HEADING_COLUMNS 80
 #define OWN_ROWS "(idempotency keys, leases and holds)"
 
-static bool is_escape_beyond_ascii(const char *at) {
-    return at[0] == '\\' && at[1] == 'x' && isxdigit((uint8_t)at[2]) && at[2] >= '8' &&
-           isxdigit((uint8_t)at[3]);
-}
-
 void top_append_text(struct buf *out, const char *escaped) {
     struct buf bytes = {0};
     for (const char *at = escaped; *at;) {
-        if (is_escape_beyond_ascii(at)) {
-            buf_append_byte(&bytes, (uint8_t)strtoul((char[]){at[2], at[3], 0}, NULL, 16));
-            at += ESCAPE_BYTES;
+        uint8_t byte;
+        if (hex_read_escape(slice_make(at, strnlen(at, HEX_ESCAPE_BYTES)), &byte) && byte >= 0x80) {
+            buf_append_byte(&bytes, byte);
+            at += HEX_ESCAPE_BYTES;
         } else {
             buf_append_byte(&bytes, (uint8_t)*at++);
         }

@@ -1,9 +1,10 @@
 #include "layers/console/parameters.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+
+#include "base/hex.h"
 
 /* NULL: it is absent or empty. */
 static const char *value_of(const struct console_parameters *parameters, const char *name) {
@@ -42,11 +43,12 @@ uint32_t console_choice(struct console_parameters *parameters, const char *name,
 
 bool console_unescape(const char *text, struct buf *out) {
     for (const char *at = text; *at;) {
+        uint8_t byte;
         if (*at != '\\') {
             buf_append_byte(out, (uint8_t)*at++);
-        } else if (at[1] == 'x' && isxdigit((uint8_t)at[2]) && isxdigit((uint8_t)at[3])) {
-            buf_append_byte(out, (uint8_t)strtoul((char[]){at[2], at[3], 0}, NULL, 16));
-            at += 4;
+        } else if (hex_read_escape(slice_make(at, strnlen(at, HEX_ESCAPE_BYTES)), &byte)) {
+            buf_append_byte(out, byte);
+            at += HEX_ESCAPE_BYTES;
         } else {
             return false;
         }

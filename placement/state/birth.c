@@ -2,6 +2,7 @@
 #include "placement/state/birth.h"
 
 #include "base/assert.h"
+#include "base/hex.h"
 
 void placement_even_split_keys(struct buf *out, uint32_t range_count) {
     ASSERT(range_count >= 1 && range_count <= PLACEMENT_INITIAL_RANGES_MAX);
@@ -10,13 +11,6 @@ void placement_even_split_keys(struct buf *out, uint32_t range_count) {
         const uint8_t key[2] = {(uint8_t)(at >> 8), (uint8_t)at};
         encode_bytes(out, slice_make(key, key[1] ? 2 : 1));
     }
-}
-
-static int hex_digit(char c) {
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
 }
 
 /* Reads one byte of a key, escaped or not; returns the text behind it, NULL on a bad escape. */
@@ -29,13 +23,10 @@ static const char *read_key_byte(const char *at, struct buf *key) {
         buf_append_byte(key, (uint8_t)at[1]);
         return at + 2;
     }
-    if (at[1] != 'x') return NULL;
-    int high = hex_digit(at[2]);
-    if (high < 0) return NULL;
-    int low = hex_digit(at[3]);
-    if (low < 0) return NULL;
-    buf_append_byte(key, (uint8_t)(high << 4 | low));
-    return at + 4;
+    uint8_t byte;
+    if (!hex_read_escape(slice_make(at, strnlen(at, HEX_ESCAPE_BYTES)), &byte)) return NULL;
+    buf_append_byte(key, byte);
+    return at + HEX_ESCAPE_BYTES;
 }
 
 static enum status check_split_key(struct slice key, struct slice previous, uint32_t number,

@@ -1,11 +1,9 @@
 #include "rpc/activity/names.h"
 
-#include <stdlib.h>
-
+#include "base/hex.h"
 #include "flotilla/v1/activity.pb-c.h"
 
 #define ID_BYTES 8U
-#define ID_DIGITS 16U
 
 /* Folded, since neither half tells ids apart: an attempt's has a date, and a claim's an age. */
 uint64_t rpc_activity_id_of_txn(struct slice id) {
@@ -16,10 +14,7 @@ uint64_t rpc_activity_id_of_txn(struct slice id) {
 }
 
 bool rpc_activity_id_parse(const char *text, uint64_t *ret_id) {
-    if (strlen(text) != ID_DIGITS || strspn(text, "0123456789abcdefABCDEF") != ID_DIGITS)
-        return false;
-    *ret_id = strtoull(text, NULL, 16);
-    return true;
+    return hex_parse_id(slice_from_text(text), ret_id);
 }
 
 void rpc_activity_id_add_json(cJSON *parent, const char *name, uint64_t id) {

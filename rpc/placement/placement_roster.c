@@ -12,6 +12,7 @@
 
 #include "base/address.h"
 #include "base/assert.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "rpc/grpc/wire.h"
 #include "rpc/placement/placement_client_internal.h"
@@ -23,8 +24,6 @@
 #define MEMBERS_CURRENT 6U
 #define CLUSTER_ID 7U
 #define SITE 8U
-
-#define CLUSTER_DIGITS 16U
 
 /* ---- the table ---- */
 
@@ -122,16 +121,12 @@ void placement_client_report_roster(struct placement_client *client, placement_r
 
 bool placement_roster_parse(struct slice text, uint64_t *ret_cluster_id,
                             struct slice *ret_addresses) {
-    static const char digits[] = "0123456789abcdef";
     uint64_t cluster_id = 0;
-    if (text.len <= CLUSTER_DIGITS || text.data[CLUSTER_DIGITS] != ' ') return false;
-    for (uint32_t i = 0; i < CLUSTER_DIGITS; i++) {
-        const char *digit = memchr(digits, text.data[i], sizeof(digits) - 1);
-        if (!digit) return false;
-        cluster_id = cluster_id << 4 | (uint64_t)(digit - digits);
-    }
+    if (text.len <= HEX_ID_DIGITS || text.data[HEX_ID_DIGITS] != ' ') return false;
+    const struct slice digits = slice_make(text.data, HEX_ID_DIGITS);
+    if (!hex_is_lower_case(digits) || !hex_parse_id(digits, &cluster_id)) return false;
     struct slice addresses =
-        slice_make(text.data + CLUSTER_DIGITS + 1, text.len - CLUSTER_DIGITS - 1);
+        slice_make(text.data + HEX_ID_DIGITS + 1, text.len - HEX_ID_DIGITS - 1);
     if (cluster_id == 0 || address_list_problem(addresses)) return false;
     *ret_cluster_id = cluster_id;
     *ret_addresses = addresses;

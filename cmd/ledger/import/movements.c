@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/codec.h"
+#include "base/hex.h"
 #include "base/numbers.h"
 #include "cmd/ledger/import/choices.h"
 #include "cmd/ledger/import/summaries.h"
@@ -323,10 +324,7 @@ static void make_up_id(struct pass *pass, const struct import_movement *movement
     ASSERT(SHA256(content->data, content->len, digest));
     ASSERT(gmtime_r(&shown_s, &day));
     buf_printf(&pass->id, "%04d%02d%02d-", day.tm_year + 1900, day.tm_mon + 1, day.tm_mday);
-    for (size_t i = 0; i < ID_HASH_BYTES; i++) {
-        buf_append_byte(&pass->id, (uint8_t) "0123456789abcdef"[digest[i] >> 4]);
-        buf_append_byte(&pass->id, (uint8_t) "0123456789abcdef"[digest[i] & 15]);
-    }
+    hex_append(&pass->id, slice_make(digest, ID_HASH_BYTES));
 }
 
 static bool take_id_and_data(struct pass *pass, struct import_movement *movement) {

@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
+
 #define NUMBER_LEN 12
 #define ID_LEN (2 * (size_t)BACKUP_ID_BYTES)
-
-static const char hex[] = "0123456789abcdef";
 
 static struct backup_name numbered(const char *folder, uint64_t number) {
     struct backup_name name = {0};
@@ -23,10 +23,7 @@ struct backup_name backup_piece_name(uint64_t writer, const uint8_t *id) {
     struct backup_name name = numbered(BACKUP_PIECE_FOLDER, writer);
     char *at = name.text + strlen(name.text);
     *at++ = '-';
-    for (size_t i = 0; i < BACKUP_ID_BYTES; i++) {
-        *at++ = hex[id[i] >> 4];
-        *at++ = hex[id[i] & 15];
-    }
+    hex_write(slice_make(id, BACKUP_ID_BYTES), at);
     return name;
 }
 
@@ -46,11 +43,9 @@ uint64_t backup_piece_name_parse(const char *name, uint8_t *ret_id) {
     char *rest = NULL;
     uint64_t writer = parse_number(name, BACKUP_PIECE_FOLDER, &rest);
     if (!writer || *rest != '-') return 0;
-    const char *digits = rest + 1;
-    if (strspn(digits, hex) != ID_LEN || digits[ID_LEN]) return 0;
-    for (size_t i = 0; i < BACKUP_ID_BYTES; i++, digits += 2)
-        ret_id[i] = (uint8_t)((strchr(hex, digits[0]) - hex) * 16 + (strchr(hex, digits[1]) - hex));
-    return writer;
+    const struct slice digits = slice_from_text(rest + 1);
+    return digits.len == ID_LEN && hex_is_lower_case(digits) && hex_read(digits, ret_id) ? writer
+                                                                                         : 0;
 }
 
 struct backup_name backup_bookmark_name(struct backup_bookmark bookmark) {

@@ -4,6 +4,7 @@
 #include <openssl/sha.h>
 
 #include "base/assert.h"
+#include "base/hex.h"
 #include "layers/ledger/limits.h"
 
 #define DEADLINE_DIGITS 12U
@@ -49,12 +50,9 @@ bool ledger_id_is_valid(struct slice id) {
 
 struct slice ledger_hash(struct arena *arena, struct slice id) {
     uint8_t digest[SHA256_DIGEST_LENGTH];
-    uint8_t *text = arena_alloc(arena, LEDGER_HASH_BYTES);
+    char *text = arena_alloc(arena, LEDGER_HASH_BYTES);
     ASSERT(SHA256(id.data, id.len, digest));
-    for (size_t i = 0; i < LEDGER_HASH_BYTES / 2; i++) {
-        text[2 * i] = (uint8_t)hex_digits[digest[i] >> 4];
-        text[2 * i + 1] = (uint8_t)hex_digits[digest[i] & 15];
-    }
+    hex_write(slice_make(digest, LEDGER_HASH_BYTES / 2), text);
     return slice_make(text, LEDGER_HASH_BYTES);
 }
 
@@ -146,8 +144,7 @@ static bool parse_digits(struct slice text, unsigned base, uint64_t *ret_number)
 }
 
 static bool is_hash(struct slice text) {
-    uint64_t wrapped;
-    return text.len == LEDGER_HASH_BYTES && parse_digits(text, 16, &wrapped);
+    return text.len == LEDGER_HASH_BYTES && hex_is_lower_case(text);
 }
 
 static struct slice unescape(struct arena *arena, struct slice text) {

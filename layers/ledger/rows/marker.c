@@ -3,9 +3,9 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/hex.h"
 #include "storage/mvcc.h"
 
-#define NUMBER_DIGITS 16U
 #define STAYS_PAUSED " paused"
 #define TORN " torn"
 #define RENEWED " renewed"
@@ -46,15 +46,11 @@ static bool take_text(struct slice *rest, const char *text) {
 
 /* 0: no number follows. */
 static uint64_t take_number(struct slice *rest) {
-    static const char digits[] = "0123456789abcdef";
     uint64_t number = 0;
-    if (rest->len <= NUMBER_DIGITS || rest->data[0] != ' ') return 0;
-    for (size_t i = 1; i <= NUMBER_DIGITS; i++) {
-        const char *digit = memchr(digits, rest->data[i], sizeof(digits) - 1);
-        if (!digit) return 0;
-        number = number << 4 | (uint64_t)(digit - digits);
-    }
-    *rest = slice_make(rest->data + NUMBER_DIGITS + 1, rest->len - NUMBER_DIGITS - 1);
+    if (rest->len <= HEX_ID_DIGITS || rest->data[0] != ' ') return 0;
+    const struct slice digits = slice_make(rest->data + 1, HEX_ID_DIGITS);
+    if (!hex_is_lower_case(digits) || !hex_parse_id(digits, &number)) return 0;
+    *rest = slice_make(rest->data + HEX_ID_DIGITS + 1, rest->len - HEX_ID_DIGITS - 1);
     return number;
 }
 

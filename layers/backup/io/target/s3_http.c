@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/hex.h"
 #include "base/memory.h"
 #include "layers/backup/io/blocking.h"
 #include "layers/backup/io/library.h"
@@ -206,7 +207,7 @@ static void add_md5(struct exchange *exchange, struct slice body) {
     uint8_t hash[MD5_DIGEST_LENGTH], base64[2 * MD5_DIGEST_LENGTH];
     if (!EVP_Q_digest(NULL, "MD5", "-fips", body.data, body.len, hash, NULL)) return;
     ASSERT(EVP_EncodeBlock(base64, hash, sizeof(hash)) > 0);
-    backup_s3_append_hex(&exchange->md5, slice_make(hash, sizeof(hash)));
+    hex_append(&exchange->md5, slice_make(hash, sizeof(hash)));
     add_signed_header(exchange, "Content-MD5", (const char *)base64);
 }
 

@@ -5,19 +5,15 @@
 #include <openssl/sha.h>
 
 #include "base/assert.h"
+#include "base/hex.h"
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
 #define DAY_LEN 8 /* 20300131 */
 
-void backup_s3_append_hex(struct buf *text, struct slice bytes) {
-    for (size_t i = 0; i < bytes.len; i++)
-        buf_printf(text, "%02x", bytes.data[i]);
-}
-
 void backup_s3_append_sha256(struct buf *text, struct slice bytes) {
     uint8_t hash[SHA256_DIGEST_LENGTH];
     ASSERT(SHA256(bytes.data, bytes.len, hash));
-    backup_s3_append_hex(text, slice_make(hash, sizeof(hash)));
+    hex_append(text, slice_make(hash, sizeof(hash)));
 }
 
 static void append_header_names(struct buf *out, struct slice headers) {
@@ -61,7 +57,7 @@ static void append_signature(struct buf *out, const struct backup_s3_signing *si
                     results[i % 2], NULL));
         key = slice_make(results[i % 2], SHA256_DIGEST_LENGTH);
     }
-    backup_s3_append_hex(out, key);
+    hex_append(out, key);
     OPENSSL_cleanse(results, sizeof(results));
     OPENSSL_cleanse(first.data, first.len);
     buf_done(&first);

@@ -18,7 +18,6 @@ struct backup_s3_signing {
 
 /* Appends the value of the Authorization header. */
 void backup_s3_signature_append(struct buf *out, const struct backup_s3_signing *signing);
-void backup_s3_append_hex(struct buf *text, struct slice bytes);
 void backup_s3_append_sha256(struct buf *text, struct slice bytes); /* in hexadecimal */
 
 #endif
