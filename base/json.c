@@ -1,10 +1,14 @@
 #include "base/json.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "base/hex.h"
+#include "base/json_scan.h"
+
+/* ---- writing ---- */
 
 static cJSON *made(cJSON *item) {
     if (!item) fatal("out of memory");
@@ -137,4 +141,42 @@ void json_print_take(struct buf *out, cJSON *object) {
     buf_append(out, slice_from_text(text));
     cJSON_free(text);
     cJSON_Delete(object);
+}
+
+/* ---- scanning ---- */
+
+bool json_token_is_number(struct slice token) {
+    return token.data[0] == '-' || isdigit(token.data[0]);
+}
+
+/* A string that is cut off takes all of the text. */
+static size_t string_len(struct slice text) {
+    for (size_t at = 1; at < text.len; at++) {
+        if (text.data[at] == '"') return at + 1;
+        if (text.data[at] == '\\') at++;
+    }
+    return text.len;
+}
+
+struct slice json_take_token(struct slice *rest) {
+    static const char in_number[] = "0123456789+-.eE";
+    ASSERT_CMP(rest->len, >, 0);
+    struct slice token = slice_make(rest->data, rest->data[0] == '"' ? string_len(*rest) : 1);
+    if (json_token_is_number(token))
+        while (token.len < rest->len &&
+               memchr(in_number, rest->data[token.len], sizeof(in_number) - 1))
+            token.len++;
+    *rest = slice_make(rest->data + token.len, rest->len - token.len);
+    return token;
+}
+
+enum json_escapes json_check_escapes(struct slice text, bool zero_allowed) {
+    for (size_t at = 0; at + 1 < text.len; at++) {
+        if (text.data[at] != '\\' || text.data[++at] != 'u') continue;
+        uint8_t unit[2];
+        if (at + 4 >= text.len || !hex_read(slice_make(text.data + at + 1, 4), unit))
+            return JSON_ESCAPES_BROKEN;
+        if (!zero_allowed && unit[0] == 0 && unit[1] == 0) return JSON_ESCAPES_ZERO;
+    }
+    return JSON_ESCAPES_SOUND;
 }

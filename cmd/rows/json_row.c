@@ -6,6 +6,7 @@
 #include "base/config/config_text.h"
 #include "base/hex.h"
 #include "base/json.h"
+#include "base/json_scan.h"
 #include "cmd/kv/kv.h"
 #include "cmd/rows/mongo_id.h"
 
@@ -41,20 +42,12 @@ static size_t skip_blanks(struct slice line, size_t at) {
     return at;
 }
 
-/* cJSON's strings end at a zero, and it reads \u with anything but four digits as one. */
 static enum status check_escapes(struct slice line, bool zero_allowed, struct buf *error) {
-    for (size_t at = 0; at + 1 < line.len; at++) {
-        if (line.data[at] != '\\' || line.data[++at] != 'u') continue;
-        const uint8_t *digits = line.data + at + 1;
-        size_t count = 0;
-        while (count < 4 && at + 1 + count < line.len && isxdigit(digits[count]))
-            count++;
-        if (count < 4)
-            return refuse(error, "\\u needs four hexadecimal digits; a backslash is \\\\");
-        if (!zero_allowed && memcmp(digits, "0000", 4) == 0)
-            return refuse(error,
-                          "text cannot hold \\u0000; give the bytes as key_hex or value_hex");
-    }
+    const enum json_escapes escapes = json_check_escapes(line, zero_allowed);
+    if (escapes == JSON_ESCAPES_BROKEN)
+        return refuse(error, "\\u needs four hexadecimal digits; a backslash is \\\\");
+    if (escapes == JSON_ESCAPES_ZERO)
+        return refuse(error, "text cannot hold \\u0000; give the bytes as key_hex or value_hex");
     return STATUS_OK;
 }
 
@@ -103,11 +96,8 @@ static bool names(const struct field *field, const cJSON *member) {
 /* The value of member number `index` of a valid object, as it is written. */
 static struct slice source_of_member(struct slice line, size_t index) {
     size_t at = 0, depth = 0, start = 0;
-    for (bool in_string = false; at < line.len; at++) {
-        uint8_t byte = line.data[at];
-        if (byte == '"') in_string = !in_string;
-        if (in_string && byte == '\\') at++;
-        if (in_string) continue;
+    for (struct slice rest = line; rest.len > 0; at += json_take_token(&rest).len) {
+        const uint8_t byte = rest.data[0];
         if (start > 0 && depth == 1 && (byte == ',' || byte == '}')) break;
         if (byte == '{' || byte == '[') depth++;
         if (byte == '}' || byte == ']') depth--;

@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/json_scan.h"
 #include "layers/etcd/json/codec.h"
 #include "layers/etcd/json/limits.h"
 #include "rpc/grpc/wire.h"
@@ -12,49 +13,36 @@
 #define DIGITS_MAX 18 /* any number of so many fits in 63 bits */
 #define BASE64_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
-/* The length of the string, the number or the single character that `text` begins with. */
-static size_t token_len(const char *text) {
-    if (*text == '-' || isdigit((unsigned char)*text)) return strspn(text, "0123456789+-.eE");
-    if (*text != '"') return 1;
-    size_t len = 1;
-    while (text[len] && text[len] != '"')
-        len += text[len] == '\\' && text[len + 1] ? 2 : 1;
-    return text[len] ? len + 1 : len;
-}
-
 /* cJSON would round a lease's id to a double, so numbers become strings first. False: the tree
  * would be too large or too deep. */
-static bool quote_numbers(const char *text, struct buf *out) {
+static bool quote_numbers(struct slice rest, struct buf *out) {
     int values = 0;
     int depth = 0;
-    while (*text && values < ETCD_JSON_VALUES_MAX && depth <= ETCD_JSON_DEPTH_MAX) {
-        size_t len = token_len(text);
-        bool number = *text == '-' || isdigit((unsigned char)*text);
-        if (number) buf_append_byte(out, '"');
-        buf_append(out, slice_make(text, len));
-        if (number) buf_append_byte(out, '"');
-        values += strchr(",[{", *text) != NULL;
-        depth += (*text == '[' || *text == '{') - (*text == ']' || *text == '}');
-        text += len;
+    while (rest.len > 0 && values < ETCD_JSON_VALUES_MAX && depth <= ETCD_JSON_DEPTH_MAX) {
+        const uint8_t first = rest.data[0];
+        const struct slice token = json_take_token(&rest);
+        if (json_token_is_number(token)) buf_append_byte(out, '"');
+        buf_append(out, token);
+        if (json_token_is_number(token)) buf_append_byte(out, '"');
+        values += strchr(",[{", first) != NULL;
+        depth += (first == '[' || first == '{') - (first == ']' || first == '}');
     }
-    return !*text;
+    return rest.len == 0;
 }
 
 static cJSON *parse_tree(struct slice text, struct buf *error) {
-    struct buf copy = buf_from_slice(text);
+    const struct slice zero = SLICE_LITERAL("\\u0000"); /* cJSON would cut a string short */
     struct buf quoted = {0};
-    const char *chars = buf_text(&copy);
     cJSON *tree = NULL;
-    if (strlen(chars) != text.len || strstr(chars, "\\u0000")) { /* cJSON would cut it short */
+    if (memchr(text.data, 0, text.len) || memmem(text.data, text.len, zero.data, zero.len)) {
         buf_printf(error, "the request contains a NUL; encode keys and values in base64");
-    } else if (!quote_numbers(chars, &quoted)) {
+    } else if (!quote_numbers(text, &quoted)) {
         buf_printf(error, "the request has more than %d values or %d levels; split it",
                    ETCD_JSON_VALUES_MAX, ETCD_JSON_DEPTH_MAX);
     } else {
         tree = cJSON_ParseWithOpts(buf_text(&quoted), NULL, true);
         if (!tree) buf_printf(error, "the request is not valid JSON");
     }
-    buf_done(&copy);
     buf_done(&quoted);
     return tree;
 }

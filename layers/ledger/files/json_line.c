@@ -1,9 +1,8 @@
 #include "layers/ledger/files/json_line.h"
 
-#include <ctype.h>
-
 #include "base/assert.h"
 #include "base/config/config_text.h"
+#include "base/json_scan.h"
 #include "layers/ledger/files/scan.h"
 #include "storage/moment_text.h"
 #include "txn/number.h"
@@ -11,26 +10,12 @@
 /* Appends the sentence, and is false. */
 #define REJECT(error, ...) (buf_printf(error, __VA_ARGS__), false)
 
-/* The next number of valid JSON, outside of strings. */
-static struct slice take_number(struct slice *rest) {
-    size_t at = 0, len = 0;
-    for (bool in_string = false; at < rest->len; at++) {
-        const uint8_t byte = rest->data[at];
-        if (!in_string && (byte == '-' || scan_is_digit(byte))) break;
-        if (byte == '"') in_string = !in_string;
-        if (byte == '\\') at++;
-    }
-    ASSERT_CMP(at, <, rest->len);
-    scan_bytes(rest, at);
-    while (len < rest->len && strchr("0123456789+-.eE", rest->data[len]))
-        len++;
-    return scan_bytes(rest, len);
-}
-
 /* cJSON keeps only a double. Its limit on nesting bounds the recursion. */
 static void keep_digits(cJSON *item, struct slice *rest) { /* NOLINT(misc-no-recursion) */
     if (cJSON_IsNumber(item)) {
-        const struct slice digits = take_number(rest);
+        struct slice digits = json_take_token(rest);
+        while (!json_token_is_number(digits))
+            digits = json_take_token(rest);
         item->type = cJSON_Raw;
         item->valuestring = cJSON_malloc(digits.len + 1);
         ASSERT(item->valuestring);
@@ -39,17 +24,6 @@ static void keep_digits(cJSON *item, struct slice *rest) { /* NOLINT(misc-no-rec
     }
     for (cJSON *child = item->child; child; child = child->next)
         keep_digits(child, rest);
-}
-
-/* cJSON's strings end at a zero, and it reads \u with anything but four digits as one. */
-static bool has_zero(struct slice text) {
-    for (size_t at = 0; at + 1 < text.len; at++) {
-        if (text.data[at] != '\\' || text.data[++at] != 'u') continue;
-        if (at + 4 >= text.len || memcmp(text.data + at + 1, "0000", 4) == 0) return true;
-        for (size_t i = 1; i <= 4; i++)
-            if (!isxdigit(text.data[at + i])) return true;
-    }
-    return memchr(text.data, 0, text.len) != NULL;
 }
 
 /* Makes [{"account": "ada", "amount": 5}] of {"ada": 5}. */
@@ -81,7 +55,8 @@ bool import_json_line_parse(struct import_json_line *line, struct slice text, st
     import_json_line_done(line);
     text = config_text_trim(text);
     if (text.len == 0) return REJECT(error, "it is empty");
-    if (has_zero(text)) return REJECT(error, "it has a zero character or a broken \\u; remove it");
+    if (memchr(text.data, 0, text.len) || json_check_escapes(text, false) != JSON_ESCAPES_SOUND)
+        return REJECT(error, "it has a zero character or a broken \\u; remove it");
     const char *start = (const char *)text.data, *end = start;
     line->object = cJSON_ParseWithLengthOpts(start, text.len, &end, false);
     if (!cJSON_IsObject(line->object) || end != start + text.len)
