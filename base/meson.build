@@ -1,6 +1,7 @@
 base_sources = files(
   'address.c',
   'assert.c',
+  'base64.c',
   'clock.c',
   'codec.c',
   'hex.c',
@@ -69,7 +70,9 @@ base_sources = files(
 
 base_lib = static_library('base', base_sources,
   implicit_include_directories: false,
-  include_directories: root_inc, dependencies: [threads_dep, xxhash_dep, yaml_dep, json_dep])
+  include_directories: root_inc,
+  dependencies: [threads_dep, xxhash_dep, yaml_dep, json_dep,
+                 dependency('libcrypto', version: '>=3.0', include_type: 'system')])
 base_dep = declare_dependency(link_with: base_lib, include_directories: root_inc,
   dependencies: [threads_dep, xxhash_dep, yaml_dep, json_dep])
 

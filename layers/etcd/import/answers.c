@@ -1,8 +1,6 @@
 #include "layers/etcd/import/answers.h"
 
-#include <limits.h>
-#include <openssl/evp.h>
-
+#include "base/base64.h"
 #include "txn/number.h"
 
 static const cJSON *field(const cJSON *object, const char *name) {
@@ -17,15 +15,11 @@ bool etcd_source_decode_number(const cJSON *object, const char *name, int64_t *r
 
 bool etcd_source_decode_base64(const cJSON *item, struct arena *arena, struct slice *ret_bytes) {
     const char *text = item ? cJSON_GetStringValue(item) : "";
-    if (!text) return false;
-    size_t len = strlen(text), padding = len - strcspn(text, "=");
-    if (len % 4 != 0 || len > INT_MAX || padding > 2 ||
-        strspn(text + strcspn(text, "="), "=") != padding)
-        return false;
-    uint8_t *bytes = arena_alloc(arena, len / 4 * 3 + 1);
-    if (EVP_DecodeBlock(bytes, (const uint8_t *)text, (int)len) != (int)(len / 4 * 3)) return false;
-    *ret_bytes = slice_make(bytes, len / 4 * 3 - padding);
-    return true;
+    struct buf bytes = {0};
+    const bool is_valid = text && base64_parse(slice_from_text(text), &bytes);
+    if (is_valid) *ret_bytes = arena_copy(arena, slice_from_buf(&bytes));
+    buf_done(&bytes);
+    return is_valid;
 }
 
 static bool decode_row(const cJSON *item, struct arena *arena, struct etcd_source_row *row) {

@@ -2,8 +2,8 @@
 
 #define CURL_DISABLE_TYPECHECK /* its macros would hide the table's fields */
 #include <curl/curl.h>
-#include <openssl/evp.h>
 
+#include "base/base64.h"
 #include "base/memory.h"
 #include "layers/backup/io/library.h"
 #include "layers/backup/io/url.h"
@@ -209,11 +209,12 @@ enum status etcd_source_login(struct etcd_source *source, const char *user, stru
     return STATUS_OK;
 }
 
-static enum status ask_for_page(struct etcd_source *source, struct arena *arena) {
-    uint8_t *key = arena_alloc(arena, source->next_key.len / 3 * 4 + 5);
-    EVP_EncodeBlock(key, source->next_key.data, (int)source->next_key.len);
+static enum status ask_for_page(struct etcd_source *source) {
+    struct buf key = {0};
+    base64_append(&key, slice_from_buf(&source->next_key));
     cJSON *request = json_object();
-    json_add_text(request, "key", (const char *)key);
+    json_add_text(request, "key", buf_text(&key));
+    buf_done(&key);
     json_add_text(request, "range_end", "AA=="); /* one zero byte: no end */
     add_number(request, "revision", source->revision);
     add_number(request, "limit", source->page_keys);
@@ -222,11 +223,11 @@ static enum status ask_for_page(struct etcd_source *source, struct arena *arena)
 
 enum status etcd_source_next(struct etcd_source *source, struct arena *arena,
                              struct etcd_source_page *page) {
-    enum status status = ask_for_page(source, arena);
+    enum status status = ask_for_page(source);
     if (status == STATUS_TOO_LARGE) {
         buf_clear(source->error);
         source->page_keys = PAGE_KEYS_MIN;
-        status = ask_for_page(source, arena);
+        status = ask_for_page(source);
     }
     if (status != STATUS_OK) return status;
     if (!etcd_source_decode_page(source->answer, slice_from_buf(&source->next_key), arena, page))

@@ -1,9 +1,9 @@
 /* From JSON to the wire format of a message. */
 #include <ctype.h>
 #include <errno.h>
-#include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "base/json_scan.h"
 #include "layers/etcd/json/codec.h"
 #include "layers/etcd/json/limits.h"
@@ -11,7 +11,6 @@
 
 #define LUA_DIGITS 14
 #define DIGITS_MAX 18 /* any number of so many fits in 63 bits */
-#define BASE64_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
 /* cJSON would round a lease's id to a double, so numbers become strings first. False: the tree
  * would be too large or too deep. */
@@ -58,17 +57,11 @@ static bool is_name_of(const ProtobufCFieldDescriptor *field, const char *name) 
 }
 
 static bool append_base64(uint32_t number, const char *text, struct buf *wire) {
-    size_t len = strlen(text);
-    size_t digits = strspn(text, BASE64_DIGITS);
-    size_t padding = strspn(text + digits, "=");
-    if (len % 4 != 0 || padding > 2 || digits + padding != len) return false;
     struct buf bytes = {0};
-    buf_reserve(&bytes, len + 1);
-    int decoded = EVP_DecodeBlock(bytes.data, (const uint8_t *)text, (int)len);
-    if (decoded >= 0)
-        rpc_wire_append_bytes(wire, number, slice_make(bytes.data, (size_t)decoded - padding));
+    const bool is_valid = base64_parse(slice_from_text(text), &bytes);
+    if (is_valid) rpc_wire_append_bytes(wire, number, slice_from_buf(&bytes));
     buf_done(&bytes);
-    return decoded >= 0;
+    return is_valid;
 }
 
 static bool parse_integer(const char *text, int64_t *value) {

@@ -1,8 +1,8 @@
 /* From the wire format of a message to JSON. The wire leaves defaults out as JSON does, and no
  * answer of etcd has packed numbers. */
 #include <inttypes.h>
-#include <openssl/evp.h>
 
+#include "base/base64.h"
 #include "layers/etcd/json/codec.h"
 #include "rpc/grpc/wire.h"
 
@@ -15,8 +15,7 @@ static void format_scalar(const ProtobufCFieldDescriptor *field, const struct rp
     if (named) {
         buf_printf(text, "%s", named->name);
     } else if (field->type == PROTOBUF_C_TYPE_BYTES) {
-        buf_reserve(text, (found->bytes.len + 2) / 3 * 4 + 1);
-        text->len = (size_t)EVP_EncodeBlock(text->data, found->bytes.data, (int)found->bytes.len);
+        base64_append(text, found->bytes);
     } else if (field->type == PROTOBUF_C_TYPE_STRING) {
         buf_append(text, found->bytes);
     } else if (field->type == PROTOBUF_C_TYPE_UINT64) {

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/base64.h"
 #include "base/hex.h"
 #include "base/memory.h"
 #include "layers/backup/io/blocking.h"
@@ -204,11 +205,13 @@ static void sign(struct exchange *exchange, const char *method, struct slice bod
 /* Object Lock demands a checksum, and every server knows this one. An OpenSSL that has only its
  * FIPS provider lacks MD5; other buckets still work then. */
 static void add_md5(struct exchange *exchange, struct slice body) {
-    uint8_t hash[MD5_DIGEST_LENGTH], base64[2 * MD5_DIGEST_LENGTH];
+    uint8_t hash[MD5_DIGEST_LENGTH];
     if (!EVP_Q_digest(NULL, "MD5", "-fips", body.data, body.len, hash, NULL)) return;
-    ASSERT(EVP_EncodeBlock(base64, hash, sizeof(hash)) > 0);
+    struct buf base64 = {0};
+    base64_append(&base64, slice_make(hash, sizeof(hash)));
     hex_append(&exchange->md5, slice_make(hash, sizeof(hash)));
-    add_signed_header(exchange, "Content-MD5", (const char *)base64);
+    add_signed_header(exchange, "Content-MD5", buf_text(&base64));
+    buf_done(&base64);
 }
 
 static void add_range(struct exchange *exchange, struct backup_extent extent) {
