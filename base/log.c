@@ -5,12 +5,12 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/assert.h"
 #include "base/hex.h"
 #include "base/printable.h"
 #include "base/telemetry/log_output.h"
+#include "base/utc.h"
 
 #define LOG_LINE_BYTES_MAX 4096u
 #define KEY_RING_SLOTS 8u
@@ -45,15 +45,8 @@ void log_set_user_keys(bool shown) {
 /* "2026-11-21T03:04:05.678901Z info event " into the line, after any priority for the journal;
  * returns its length. */
 static size_t write_prefix(char *line, size_t size, enum log_level level, const char *event) {
-    struct timespec now;
-    struct tm utc;
-    if (clock_gettime(CLOCK_REALTIME, &now) != 0 || !gmtime_r(&now.tv_sec, &utc)) {
-        now = (struct timespec){0};
-        utc = (struct tm){.tm_mday = 1, .tm_year = 70};
-    }
     size_t len = (size_t)(stpcpy(line, log_output_priority(level)) - line);
-    len += strftime(line + len, size - len, "%Y-%m-%dT%H:%M:%S", &utc);
-    int added = snprintf(line + len, size - len, ".%06ldZ %s %s ", now.tv_nsec / 1000,
+    int added = snprintf(line + len, size - len, "%s %s %s ", utc_format_now().text,
                          level_names[level], event);
     return len + (added > 0 ? (size_t)added : 0);
 }

@@ -18,6 +18,7 @@ base_sources = files(
   'table.c',
   'tuple.c',
   'tuple_format.c',
+  'utc.c',
   'utf8.c',
   'access/access.c',
   'access/access_bounds.c',

@@ -4,11 +4,9 @@
 
 #include <stdint.h>
 
-struct moment_text {
-    char text[32];
-};
+#include "base/utc.h"
 
 /* "2026-12-26T14:05:07.250Z", which every command reads back. */
-struct moment_text moment_format(uint64_t ts);
+struct utc_text moment_format(uint64_t ts);
 
 #endif

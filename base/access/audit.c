@@ -14,6 +14,7 @@
 #include "base/mutex.h"
 #include "base/telemetry/process.h"
 #include "base/telemetry/rotating_file.h"
+#include "base/utc.h"
 
 #define INTERVAL_NS 100000000
 #define FIELD_BYTES_MAX 1024u
@@ -61,14 +62,8 @@ static struct {
 /* ---- records ---- */
 
 static cJSON *begin_record(const char *kind) {
-    struct timespec now;
-    struct tm utc;
-    char text[64];
-    ASSERT(clock_gettime(CLOCK_REALTIME, &now) == 0 && gmtime_r(&now.tv_sec, &utc));
-    size_t len = strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &utc);
-    snprintf(text + len, sizeof(text) - len, ".%06ldZ", now.tv_nsec / 1000);
     cJSON *record = json_object();
-    json_add_text(record, "time", text);
+    json_add_text(record, "time", utc_format_now().text);
     json_add_text(record, "kind", kind);
     return record;
 }

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/access/secret.h"
+#include "base/utc.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "program/common.h"
@@ -11,7 +12,6 @@
 #include "rpc/security/tls/pem.h"
 
 #define LIFETIME_S_MAX (UINT64_C(100) * 365 * 86400)
-#define DATE_BYTES 32
 
 struct cert_options {
     struct config_list operands;
@@ -24,10 +24,8 @@ typedef enum status cert_action_fn(const struct cert_options *options, struct bu
 
 /* ---- reading ---- */
 
-static const char *format_date(int64_t unix_s, char text[DATE_BYTES]) {
-    time_t when = unix_s;
-    struct tm parts;
-    return gmtime_r(&when, &parts) && strftime(text, DATE_BYTES, "%FT%TZ", &parts) ? text : "?";
+static struct utc_text format_date(int64_t unix_s) {
+    return utc_format((struct timespec){.tv_sec = unix_s}, 0);
 }
 
 static enum status read_certificate(const char *directory, const char *name, struct buf *error,
@@ -84,12 +82,12 @@ static const char *state_of(const struct certificate *certificate, bool revoked)
 }
 
 static void print_certificate(const struct certificate *certificate, bool revoked, bool json) {
-    char name[PRINCIPAL_TEXT_BYTES], from[DATE_BYTES], until[DATE_BYTES];
+    char name[PRINCIPAL_TEXT_BYTES];
     principal_format(&certificate->principal, name);
     if (!json) {
         admin_printf(stdout, "%s: %s, from %s until %s, serial %s\n", name,
-                     state_of(certificate, revoked), format_date(certificate->not_before_s, from),
-                     format_date(certificate->not_after_s, until), certificate->serial);
+                     state_of(certificate, revoked), format_date(certificate->not_before_s).text,
+                     format_date(certificate->not_after_s).text, certificate->serial);
         return;
     }
     cJSON *object = json_object();

@@ -72,7 +72,7 @@ static void add_json(cJSON *feeds, const struct listed_feed *feed) {
 }
 
 static void add_row(struct table *table, const struct listed_feed *feed, struct key_form form) {
-    const struct moment_text resolved = moment_format(feed->resolved_ts);
+    const struct utc_text resolved = moment_format(feed->resolved_ts);
     table_add(table, feed->name);
     table_add(table, slice_from_text(feed->state));
     key_form_add_cell(form, table, feed->definition.prefix);

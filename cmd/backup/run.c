@@ -94,7 +94,7 @@ static const char *kind_of(const struct run *run, const struct backup_agent_repo
 }
 
 static void print_moment(struct run *run, const struct backup_agent_report *report) {
-    struct moment_text time = moment_format(report->moment_ts);
+    struct utc_text time = moment_format(report->moment_ts);
     struct buf version = {0};
     buf_printf(&version, "%" PRIu64, report->moment_ts);
     if (run->options->json) {

@@ -39,7 +39,7 @@ int upkeep_open(struct upkeep *upkeep) {
 }
 
 void upkeep_add_moment(cJSON *object, const char *name, uint64_t ts) {
-    struct moment_text time = moment_format(ts);
+    struct utc_text time = moment_format(ts);
     struct buf version_name = {0};
     buf_printf(&version_name, "%s_version", name);
     json_add_text(object, name, ts ? time.text : NULL);

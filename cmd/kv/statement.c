@@ -115,7 +115,7 @@ static const char *const origin_names[] = {[TXN_JOURNAL_ADDED] = "added",
 static void append_entry(struct buf *out, const struct router_statement_entry *told,
                          const struct kv_options *options) {
     const struct txn_journal_entry *entry = &told->entry;
-    const struct moment_text time = moment_format(entry->name.version);
+    const struct utc_text time = moment_format(entry->name.version);
     if (options->json) {
         cJSON *object = json_object();
         json_add_text(object, "time", time.text);

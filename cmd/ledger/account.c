@@ -74,7 +74,7 @@ static void append_account(struct buf *out, const struct ledger_account *account
     const struct ledger_terms *terms = &account->terms;
     const txn_amount available = account->balances.available;
     const txn_amount held = account->balances.held;
-    const struct moment_text time = moment_format(account->balances.at);
+    const struct utc_text time = moment_format(account->balances.at);
     ledger_append_id_field(out, "account", account->id);
     ledger_append_field(out, "currency", slice_from_text(terms->currency));
     ledger_append_field(out, "state", slice_from_text(ledger_account_state_name(terms->state)));

@@ -141,7 +141,7 @@ void ledger_listing_add_amount(struct ledger_listing *listing, txn_amount amount
 }
 
 void ledger_listing_add_time(struct ledger_listing *listing, uint64_t version) {
-    const struct moment_text time = moment_format(version);
+    const struct utc_text time = moment_format(version);
     ledger_listing_add_text(listing, version > 0 ? time.text : "");
 }
 

@@ -53,7 +53,7 @@ static cJSON *transfer_json(const struct ledger_history *history) {
 /* ---- one transfer ---- */
 
 static void append_time(struct buf *out, const char *name, uint64_t version) {
-    const struct moment_text time = moment_format(version);
+    const struct utc_text time = moment_format(version);
     if (version > 0) ledger_append_field(out, name, slice_from_text(time.text));
 }
 

@@ -103,7 +103,7 @@ static void means_in(struct import_zone zone, const char *text, unsigned formats
     bool needs_flag;
     const char *wrong = import_date_parse(slice_from_text(text), formats, &needs_flag, &date);
     if (!wrong) wrong = import_date_moment(&date, &zone, &needs_flag, &ms);
-    const struct moment_text moment = moment_format(ms << MVCC_TS_COUNTER_BITS);
+    const struct utc_text moment = moment_format(ms << MVCC_TS_COUNTER_BITS);
     const char *found = wrong ? wrong : moment.text;
     cr_expect(strstr(found, expected), "%s: %s", text, found);
 }

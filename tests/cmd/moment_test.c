@@ -26,7 +26,7 @@ static struct moment parse(const char *text) {
 }
 
 static void means(const char *text, const char *utc) {
-    struct moment_text printed = moment_format(parse(text).first_ts);
+    struct utc_text printed = moment_format(parse(text).first_ts);
     cr_assert_str_eq(printed.text, utc, "%s is %s", text, printed.text);
 }
 

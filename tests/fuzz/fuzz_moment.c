@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     enum status status = moment_parse(slice_make(data, size), 1798293900000, &error, &moment);
     ASSERT((status == STATUS_OK) == (error.len == 0));
     if (status == STATUS_OK) {
-        struct moment_text printed = moment_format(moment.first_ts);
+        struct utc_text printed = moment_format(moment.first_ts);
         ASSERT(moment_parse(slice_from_text(printed.text), 0, &error, &again) == STATUS_OK);
         ASSERT(again.first_ts <= moment.first_ts && moment.last_ts <= again.last_ts);
     }
