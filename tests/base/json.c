@@ -2,6 +2,9 @@
 
 #include <criterion/criterion.h>
 
+#include "base/json_scan.h"
+#include "base/prng.h"
+
 static void expect_printed(cJSON *object, const char *wanted) {
     struct buf out = {0};
     json_print_take(&out, object);
@@ -51,4 +54,43 @@ Test(json, bytes_that_are_no_text_are_hexadecimal_under_another_name) {
     json_add_escaped(object, "escaped", SLICE_LITERAL("a\\\x01\"\xff"));
     expect_printed(object, "{\"broken_hex\":\"c328\",\"asked_hex\":\"61\","
                            "\"escaped\":\"a\\\\x5c\\\\x01\\\\x22\\\\xff\"}");
+}
+
+/* No digit, bracket or quote inside a string may pass for one outside. */
+Test(json, tokens_are_taken_as_they_were_joined) {
+    const char *const tokens[] = {"\"\"",
+                                  "\"1,\"",
+                                  "\"\\\"2\"",
+                                  "\"\\\\\"",
+                                  "\"}\\\\\\\"\"",
+                                  "0",
+                                  "-1.50e+3",
+                                  "18446744073709551617",
+                                  "{",
+                                  "]"};
+    struct prng prng;
+    struct buf text = {0};
+    const char *joined[500];
+    prng_init(&prng, 1);
+    for (size_t i = 0; i < 500; i++) {
+        joined[i] = i % 2 ? "," : tokens[prng_below(&prng, sizeof(tokens) / sizeof(*tokens))];
+        buf_append(&text, slice_from_text(joined[i]));
+    }
+    struct slice rest = slice_from_buf(&text);
+    for (size_t i = 0; i < 500; i++) {
+        const struct slice token = json_take_token(&rest);
+        cr_assert(slice_equal(token, slice_from_text(joined[i])), "%s", joined[i]);
+        cr_assert_eq(json_token_is_number(token), strchr("-01", *joined[i]) != NULL);
+    }
+    cr_expect_eq(rest.len, 0);
+    buf_done(&text);
+}
+
+Test(json, escapes_that_would_cut_a_string_short_are_found) {
+    cr_expect_eq(json_check_escapes(SLICE_LITERAL("\\u0100\\u0001\\\\u0000"), false),
+                 JSON_ESCAPES_SOUND);
+    cr_expect_eq(json_check_escapes(SLICE_LITERAL("\\u0000\\u12"), false), JSON_ESCAPES_ZERO);
+    cr_expect_eq(json_check_escapes(SLICE_LITERAL("\\u0000"), true), JSON_ESCAPES_SOUND);
+    cr_expect_eq(json_check_escapes(SLICE_LITERAL("\\u0000\\u123"), true), JSON_ESCAPES_BROKEN);
+    cr_expect_eq(json_check_escapes(SLICE_LITERAL("C:\\users"), false), JSON_ESCAPES_BROKEN);
 }

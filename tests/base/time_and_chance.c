@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/prng.h"
 #include "base/telemetry/histogram.h"
+#include "base/utc.h"
 
 /* Seconds for which this machine is said to have been asleep: what CLOCK_BOOTTIME counts besides.
  */
@@ -171,4 +172,15 @@ Test(base_histogram, an_empty_one_answers_zero) {
     histogram_init(&histogram);
     cr_assert_eq(histogram_quantile(&histogram, 0.99), 0);
     cr_assert_eq(histogram_mean(&histogram), 0.0);
+}
+
+Test(utc, decimals_are_cut_and_padded) {
+    const struct timespec when = {.tv_sec = 1798293907, .tv_nsec = 50999999};
+    const struct utc_text whole = utc_format(when, 0), ms = utc_format(when, 3);
+    const struct utc_text ns = utc_format(when, 9);
+    const struct utc_text never = utc_format((struct timespec){.tv_sec = INT64_MAX}, 3);
+    cr_expect_str_eq(whole.text, "2026-12-26T14:05:07Z");
+    cr_expect_str_eq(ms.text, "2026-12-26T14:05:07.050Z");
+    cr_expect_str_eq(ns.text, "2026-12-26T14:05:07.050999999Z");
+    cr_expect_str_eq(never.text, "?");
 }

@@ -50,6 +50,7 @@ fuzz_targets = [
   ['shell_words', [cmd_dep]],
   ['short_key', [storage_dep]],
   ['snapshot_frame', [range_dep]],
+  ['text_forms', [base_dep]],
   ['tuple', [library_dep]],
   ['txn_command', [txn_dep, memory_engine_dep]],
   ['txn_journal', [txn_dep]],
