@@ -29,7 +29,8 @@ import cases
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 VARIANTS = {"@tls": {"FLOTILLA_TEST_SECURE": "1"},
-            "@asan": {"FLOTILLA_BIN": f"{ROOT}/build/asan/cmd/flotilla"},
+            "@asan": {"FLOTILLA_BIN": f"{ROOT}/build/asan/cmd/flotilla",
+                      "TEST_PLAIN_BIN": f"{ROOT}/build/release/cmd/flotilla"},
             "@tsan": {"FLOTILLA_BIN": f"{ROOT}/build/tsan/cmd/flotilla"}}
 SECONDS_ASSUMED = 10
 SANITIZER_REPORTED = 99

@@ -51,7 +51,8 @@ class Backup:
 
     def newest(self) -> int:
         """The newest restorable version; 0 if there is none, or no backup yet."""
-        code, out, _ = cluster.run(["backup", "list", "--from", self.url, "--json", *self.access])
+        code, out, _ = cluster.run(["backup", "list", "--from", self.url, "--json", *self.access],
+                                   program=cluster.PLAIN_BIN)
         windows = json.loads(out)["windows"] if code == 0 else []
         return int(windows[-1]["last_version"]) if windows else 0
 

@@ -34,6 +34,8 @@ SKIP = 77  # exit code of a test that cannot run here
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 TESTING = sys.argv[0].endswith("_test.py")
 BIN = os.environ.get("FLOTILLA_BIN", "" if TESTING else os.path.join(ROOT, "build/release/cmd/flotilla"))
+# Beside a sanitized BIN, an ordinary one, which starts faster, for what a test only repeats.
+PLAIN_BIN = os.environ.get("TEST_PLAIN_BIN")
 STEADY_LEADER = ("--election-timeout-ms", "1000")  # it outlasts a stall of half a second
 COARSE_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, *STEADY_LEADER)
 # For tests that lose no leader: not even their own heavy load then deposes one. Nor do stalls
@@ -427,7 +429,7 @@ class Cluster:
     def status(self):
         """None: placement does not answer. Tests take that for a failure, so they wait longer."""
         code, out, _ = run(["admin", "status", "--json", "--placement", self.placement_address,
-                            "--timeout-ms", 5000 if TESTING else 1000])
+                            "--timeout-ms", 5000 if TESTING else 1000], program=PLAIN_BIN)
         return json.loads(out) if code == 0 else None
 
     def wait_led(self, timeout_s=30.0, except_node=None):
@@ -535,9 +537,9 @@ class Cluster:
         return json.loads(lines[-1])
 
 
-def run(arguments, timeout_s=60.0):
+def run(arguments, timeout_s=60.0, program=None):
     """A flotilla command to its end: (exit code, standard output, standard error)."""
-    command = _DIE_WITH_PARENT + [BIN] + [str(a) for a in arguments]
+    command = _DIE_WITH_PARENT + [program or BIN] + [str(a) for a in arguments]
     done = subprocess.run(command, stdin=subprocess.DEVNULL,
                           capture_output=True, text=True, timeout=timeout_s, env=environment(),
                           process_group=0, check=False)

@@ -161,8 +161,11 @@ class Restore(unittest.TestCase):
         backup, temp = Backup(str(self.directory / "chain")), self.directory / "temp"
         with cluster.Cluster(nodes=1, ranges=1) as c:
             for i in range(67):  # a restore reads 64 increments at a time
-                write(c, "--put", f"k/{i} v", "--add", "sum +1", "--delete", f"k/{i // 3 - 1}")
-                self.assertEqual(backup.agent(c, "--keep-history").launch().wait(PATIENCE_S), 0)
+                for words in (["write", "--put", f"k/{i} v", "--add", "sum +1", "--delete",
+                               f"k/{i // 3 - 1}", "--router", c.router_address],
+                              backup.agent(c, "--keep-history").arguments):
+                    code, out, err = run(words, PATIENCE_S, program=cluster.PLAIN_BIN)
+                    self.assertEqual(code, 0, out + err)
             rows = stored_rows(c)
         with cluster.Cluster(nodes=1, ranges=1) as c:
             with self.assertRaisesRegex(AssertionError, "choose another --temp-dir"):
