@@ -53,9 +53,7 @@ class StoppedStandby(Sites):
         self.catch_up()
 
 
-class ReplacedPrimary(Pair, Sites):
-    secure = True
-
+class Replacement(Pair, Sites):
     def standby_command(self, command, servers, *options):
         return run(["standby", command, "--placement", servers.placement_address,
                     *self.access(servers), *options], PATIENCE_S)
@@ -69,6 +67,10 @@ class ReplacedPrimary(Pair, Sites):
     def check_closed(self):
         self.check_refuses(self.primary, self.successor)
         self.assertIn(f"replaced by cluster {self.successor}", self.findings(self.primary))
+
+
+class ReplacedSecurePrimary(Replacement):
+    secure = True
 
     def test_an_agent_that_may_only_back_up_closes_it(self):
         for words in ("user add keeper", "role add keeper", "user grant keeper keeper"):
@@ -106,6 +108,8 @@ class ReplacedPrimary(Pair, Sites):
         self.assertTrue(self.transfer(self.primary, "lost")["replayed"])
         self.assertIsNone(self.status(self.primary)["successor"])
 
+
+class ReplacedPrimary(Replacement):
     def test_its_writes_can_be_listed_after_a_forced_promotion(self):
         self.follower.kill()
         self.must(self.primary, "delete", "j")

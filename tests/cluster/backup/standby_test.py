@@ -17,7 +17,7 @@ import standbys
 from backups import COUNTER_BITS, PATIENCE_S, Backup, stored_rows
 from cluster import Cluster, run, wait_until
 from http_port import scrape
-from sites import ACCOUNTS, Sites
+from sites import ACCOUNTS, Operator, Sites
 
 
 class Following(Sites):
@@ -56,6 +56,22 @@ class Following(Sites):
         version = self.catch_up()
         for at in (0, version - 1):
             self.assertEqual(stored_rows(self.second, at), stored_rows(self.primary, at))
+
+
+class Starting(Operator):
+    def test_followers_may_start_together(self):
+        self.start_primary()
+        self.backup.wait_restorable(self.agent)
+        standby = standbys.Standby(self.enterContext(Cluster(nodes=1, secure=False)), self.backup)
+        followers = [self.start(standby.follower(name=f"follow{i}")) for i in range(3)]
+
+        def spares():
+            for follower in followers:
+                self.assertTrue(follower.running(), follower.tail())
+            return sum("another follower" in follower.log() for follower in followers)
+        wait_until("two wait", lambda: spares() >= 2, PATIENCE_S)
+        standby.wait_moment(followers[0], self.mark())
+        self.assertEqual(stored_rows(standby.servers), stored_rows(self.primary))
 
 
 class Refusals(Sites):
@@ -110,18 +126,6 @@ class Refusals(Sites):
                               "--placement", self.second.placement_address])
         self.assertEqual(code, 0, out + err)
         self.assertEqual([each.wait(PATIENCE_S) for each in followers], [0, 0])
-
-    def test_followers_may_start_together(self):
-        third = standbys.Standby(self.enterContext(Cluster(nodes=1, secure=False)), self.backup)
-        followers = [self.start(third.follower(name=f"follow{i}")) for i in range(3)]
-
-        def spares():
-            for follower in followers:
-                self.assertTrue(follower.running(), follower.tail())
-            return sum("another follower" in follower.log() for follower in followers)
-        wait_until("two wait", lambda: spares() >= 2, PATIENCE_S)
-        third.wait_moment(followers[0], self.catch_up())
-        self.assertEqual(stored_rows(third.servers), stored_rows(self.primary))
 
     def test_writes_have_a_typed_reason(self):
         stub = self.stub(self.second)
