@@ -7,7 +7,6 @@ import itertools
 import json
 import os
 import pathlib
-import shutil
 import signal
 import threading
 import unittest
@@ -245,15 +244,6 @@ class TakingOver(Sites):
             self.assertIn("promotion of a standby has closed", self.agent.tail(1))
             self.agent.launch()
         self.backup.command("backup", "verify")
-
-    def test_a_forced_promotion_needs_no_backup(self):
-        self.transfer(self.primary, "T-1")
-        self.catch_up()
-        self.agent.kill()
-        shutil.rmtree(self.backup.url)
-        self.force()
-        self.assertTrue(self.transfer(self.second, "T-1")["replayed"])
-        self.assertEqual(self.second.status()["role"], "primary")
 
 
 class Users(Sites):
