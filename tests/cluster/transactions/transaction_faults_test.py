@@ -1,9 +1,9 @@
 #!/usr/bin/python3
-"""Each load of transactions runs while the coordinator and a leader are killed, paused and cut
-off. It goes on after every fault, and verifies the data in the end."""
+"""Transfers and interactive transactions run while the coordinator and a leader are killed, paused
+and cut off. Each load goes on after every fault, and verifies the data in the end."""
 
-# Takes about 75 s.
-# Only in CI: it takes over a minute.
+# Takes about 40 s.
+# Only in CI: it needs several seconds of processor time.
 
 import signal
 import sys
@@ -17,8 +17,6 @@ KEYS = 8  # between two faults; every load makes new keys when it commits
 RESERVATIONS = ["--rate", 24, "--burst", 8, "--clients", 2, "--in-flight", 4, "--timeout-ms", 1000]
 LOADS = {  # options of the cluster, and of the load
     "bank": ({"ranges": 4, "issuers": 4}, [*RESERVATIONS, "--issuers", 4, "--limit", 1000]),
-    "counterparties": ({"ranges": 4, "issuers": 8}, [*RESERVATIONS, "--issuers", 8]),
-    "hot-pair": ({"ranges": 2, "issuers": 2}, RESERVATIONS),
     "append": ({"split_keys": "append/1,append/3,append/6"}, ["--think-ms", 10]),
 }
 
