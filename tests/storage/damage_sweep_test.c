@@ -9,6 +9,7 @@
 
 #include "base/prng.h"
 #include "storage/rocksdb/rocksdb_internal.h"
+#include "tests/seeds.h"
 #include "tests/storage/harness.h"
 
 #define KEYS 800u
@@ -262,7 +263,7 @@ Test(damage_sweep, a_compaction_that_meets_a_failed_read_loses_nothing) {
     struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
     unsigned failed = 0;
     /* The last try has fewer reads than that, and succeeds. */
-    for (int nth = 1, left = 0; left == 0; nth += 1 + nth / 8) {
+    for (int nth = 1, left = 0; left == 0; nth += (int)SWEEP_STRIDE * (1 + nth / 8)) {
         reads_until_failure = nth;
         rocksdb_compact_range_cf(engine->db, engine->families[STORAGE_DATA], NULL, 0, NULL, 0);
         left = atomic_exchange(&reads_until_failure, 0);
@@ -272,5 +273,5 @@ Test(damage_sweep, a_compaction_that_meets_a_failed_read_loses_nothing) {
         engine = storage_rocksdb_of(harness.engine);
         cr_assert(scan_forward(), "after read %d failed", nth);
     }
-    cr_assert_gt(failed, 15);
+    cr_assert_gt(failed, seeds_of(15));
 }
