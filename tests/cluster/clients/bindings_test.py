@@ -2,6 +2,7 @@
 """The own tests of the Python and Node clients, and the programs that the manual prints."""
 
 # Takes about 40 s.
+# Only in CI: it needs ten seconds of processor time or more.
 
 import concurrent.futures
 import contextlib

@@ -2,6 +2,7 @@
 """Each client names itself, hears by a typed error what was ended, and does not begin it again."""
 
 # Takes about 25 s.
+# Only in CI: it needs ten seconds of processor time or more.
 
 import json
 import pathlib

@@ -2,6 +2,7 @@
 """clients/go passes its own tests under the race detector, and builds as a module."""
 
 # Takes about 60 s.
+# Only in CI: it compiles with the race detector.
 
 import json
 import os

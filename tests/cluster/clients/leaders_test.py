@@ -2,6 +2,7 @@
 """The client libraries send to the leader, and get by without."""
 
 # Takes about 25 s.
+# Only in CI: it needs ten seconds of processor time or more.
 
 import contextlib
 import itertools

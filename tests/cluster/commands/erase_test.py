@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """`admin erase` on real nodes: when it says "gone", no file of any node has the customer."""
 
+# Only in CI: it waits for minutes.
+
 import json
 import pathlib
 import random

@@ -3,6 +3,7 @@
 on other ports. A comment behind a `print` is the line that it must print."""
 
 # Takes about 20 s.
+# Only in CI: it needs ten seconds of processor time or more.
 
 import contextlib
 import os

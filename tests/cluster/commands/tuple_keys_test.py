@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Commands take keys as tuples or escaped, and a tuple's prefix is that of the clients."""
 
+# Only in CI: it needs ten seconds of processor time or more.
+
 import json
 import re
 import subprocess

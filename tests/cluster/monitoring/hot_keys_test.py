@@ -2,6 +2,7 @@
 """`flotilla admin hot` leads to the hot issuer, and tables and events show nodes by name."""
 
 # Takes about 15 s.
+# Only in CI: it needs ten seconds of processor time or more.
 
 import functools
 import itertools
