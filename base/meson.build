@@ -80,6 +80,6 @@ base_dep = declare_dependency(link_with: base_lib, include_directories: root_inc
 # Only what reads users' files links this, so the client library has none of it.
 text_lib = static_library('text',
   files('text/csv_header.c', 'text/csv_record.c', 'text/encoding.c', 'text/line_reader.c',
-        'text/temporary.c', 'text/text.c'),
+        'text/spool.c', 'text/temporary.c'),
   implicit_include_directories: false, dependencies: base_dep)
 text_dep = declare_dependency(link_with: text_lib, dependencies: base_dep)

@@ -23,12 +23,6 @@ const char *encoding_by_mark(struct slice start) {
     return BEGINS(start, "\xfe\xff") ? "UTF-16BE" : NULL;
 }
 
-const char *encoding_by_zeros(struct slice start) {
-    if (start.len < ENCODING_START_BYTES) return NULL;
-    if (start.data[1] == 0 && start.data[3] == 0) return "UTF-16LE";
-    return start.data[0] == 0 && start.data[2] == 0 ? "UTF-16BE" : NULL;
-}
-
 const char *encoding_advice_on_binary(struct slice start) {
     if (BEGINS(start, "\x1f\x8b")) return "it is compressed; pipe it through `zcat`";
     if (BEGINS(start, "PK\x03\x04") || BEGINS(start, "\xd0\xcf\x11\xe0"))
@@ -37,6 +31,15 @@ const char *encoding_advice_on_binary(struct slice start) {
 }
 
 /* ---- converting ---- */
+
+bool encoding_is_utf8(struct slice text) {
+    for (size_t at = 0, len; at < text.len; at += len) {
+        uint32_t code_point;
+        len = slice_decode_utf8(slice_make(text.data + at, text.len - at), &code_point);
+        if (len == 0) return false;
+    }
+    return true;
+}
 
 bool encoding_is_known(const char *encoding) {
     iconv_t state = iconv_open("UTF-8", encoding);

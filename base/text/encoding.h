@@ -11,11 +11,15 @@
 
 /* These look at so many bytes, and return a static text or NULL. */
 #define ENCODING_START_BYTES 4U
-const char *encoding_by_mark(struct slice start);  /* UTF-16 or UTF-32, by a byte order mark */
-const char *encoding_by_zeros(struct slice start); /* a guess at UTF-16 without a mark */
+const char *encoding_by_mark(struct slice start); /* UTF-16 or UTF-32, by a byte order mark */
 /* A sentence for a kind of file that is no text, such as a workbook. */
 const char *encoding_advice_on_binary(struct slice start);
 
+#define ENCODING_ADVICE                                                                          \
+    "name the file's encoding with --encoding, such as windows-1252 or utf-16le, or save it as " \
+    "UTF-8"
+
+bool encoding_is_utf8(struct slice text);
 /* Whether this machine can convert from an encoding of that name. */
 bool encoding_is_known(const char *encoding);
 

@@ -4,7 +4,7 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "base/assert.h"
+#include "base/json.h"
 
 #define CHUNK_BYTES 65536u
 #define WAIT_MS 100
@@ -22,14 +22,38 @@ static void take_input(struct line_reader *reader, size_t len) {
     if (reader->is_garbled) reader->ended = true;
 }
 
-enum status line_reader_convert(struct line_reader *reader, const char *encoding,
-                                struct buf *error) {
-    ASSERT(reader->searched == 0 && !reader->converter);
-    reader->converter = encoding_converter_new(encoding, error);
-    if (!reader->converter) return STATUS_INVALID;
-    const size_t len = reader->pending.len;
-    reader->pending.len = 0;
-    take_input(reader, len);
+static enum status refuse(struct buf *error, const char *sentence) {
+    buf_printf(error, "%s", sentence);
+    return STATUS_INVALID;
+}
+
+/* No mark holds a line end, so a short first line is answered without waiting for more. */
+static bool shows_mark(const struct line_reader *reader) {
+    const struct slice start = line_reader_ahead(reader);
+    return reader->ended || start.len >= ENCODING_START_BYTES ||
+           (start.len > 0 && memchr(start.data, '\n', start.len));
+}
+
+enum status line_reader_begin(struct line_reader *reader, struct buf *error) {
+    if (reader->has_begun || reader->number > 0) return STATUS_OK;
+    while (!shows_mark(reader)) {
+        const enum status status = line_reader_read_ahead(reader, error);
+        if (status != STATUS_OK) return status;
+    }
+    const struct slice start = line_reader_ahead(reader);
+    const char *advice = encoding_advice_on_binary(start), *encoding = encoding_by_mark(start);
+    if (advice) return refuse(error, advice);
+    reader->has_utf8_mark = line_without_mark(start).len < start.len;
+    if (!encoding && !reader->has_utf8_mark) encoding = reader->encoding;
+    if (encoding) {
+        reader->converter = encoding_converter_new(encoding, error);
+        if (!reader->converter) return STATUS_INVALID;
+        const bool was_utf8 = json_is_text(start);
+        reader->pending.len = 0;
+        take_input(reader, start.len);
+        reader->looks_like_utf8 = was_utf8 && reader->pending.len > start.len;
+    }
+    reader->has_begun = true;
     return STATUS_OK;
 }
 
@@ -83,23 +107,29 @@ struct slice line_take_whole(struct slice *rest) {
 }
 
 static enum status check_first_line(struct slice line, bool has_end, struct buf *error) {
-    const char *encoding = encoding_by_mark(line);
-    if (encoding)
-        buf_printf(error, "the text is %s; convert it with `iconv -f %s -t utf-8`", encoding,
-                   encoding);
-    else if (slice_has_prefix(line, SLICE_LITERAL("\x1f\x8b")))
-        buf_printf(error, "the input is compressed; pipe it through `zcat`");
-    else if (slice_equal(line, SLICE_LITERAL(ENCODING_ENCRYPTED_MARK)))
-        buf_printf(error, "the input is an encrypted archive; import it with --key-file");
-    else if (!has_end && line.len > 0 && memchr(line.data, '\r', line.len))
-        buf_printf(error, "the lines end with CR alone; convert them with `tr '\\r' '\\n'`");
-    else
+    if (slice_equal(line, SLICE_LITERAL(ENCODING_ENCRYPTED_MARK)))
+        return refuse(error, "the input is an encrypted archive; import it with --key-file");
+    if (!has_end && line.len > 0 && memchr(line.data, '\r', line.len))
+        return refuse(error, "the lines end with CR alone; convert them with `tr '\\r' '\\n'`");
+    return STATUS_OK;
+}
+
+/* UTF-16 can pass for UTF-8 with zero bytes, so the first line must have none. */
+static enum status check_utf8(const struct line_reader *reader, struct slice line,
+                              struct buf *error) {
+    if (!reader->checks_utf8 || reader->converter ||
+        (reader->taken_bytes < ENCODING_START_BYTES ? json_is_text(line) : encoding_is_utf8(line)))
         return STATUS_OK;
-    return STATUS_INVALID;
+    return refuse(error, reader->has_utf8_mark
+                             ? "it is not UTF-8, although the file's byte order mark says so; "
+                               "correct the line, or remove the mark and give --encoding"
+                             : "it is not UTF-8; " ENCODING_ADVICE);
 }
 
 enum status line_reader_next(struct line_reader *reader, struct buf *error,
                              struct slice *ret_line) {
+    const enum status begun = line_reader_begin(reader, error);
+    if (begun != STATUS_OK) return begun;
     size_t end_len;
     while ((end_len = find_end(reader)) == 0 && !reader->ended &&
            reader->searched - reader->start <= reader->line_bytes_max) {
@@ -123,6 +153,7 @@ enum status line_reader_next(struct line_reader *reader, struct buf *error,
         line.len--;
     if (reader->number == 0 && check_first_line(line, end_len > 0, error) != STATUS_OK)
         return STATUS_INVALID;
+    if (check_utf8(reader, line, error) != STATUS_OK) return STATUS_INVALID;
     reader->taken_bytes += reader->raw.len;
     reader->searched += end_len;
     reader->start = reader->searched;

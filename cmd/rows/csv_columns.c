@@ -142,7 +142,8 @@ static enum status take_field(const struct csv_record *record, struct csv_column
     }
     if (!column.hex && memchr(text.data, 0, text.len)) {
         buf_printf(error,
-                   "field %zu has a zero byte; give such bytes in a column key_hex or value_hex",
+                   "field %zu has a zero byte; give such bytes in a column key_hex or value_hex, "
+                   "or give --encoding if the text is not UTF-8",
                    column.index + 1);
         return STATUS_INVALID;
     }

@@ -25,6 +25,7 @@ static struct line_reader lines_of(int fd) {
 void row_reader_init(struct row_reader *reader, int fd, const struct row_reader_options *options) {
     *reader = (struct row_reader){
         .next_line = 1, .options = *options, .lines = lines_of(fd), .table.options = options->csv};
+    reader->lines.encoding = options->encoding;
 }
 
 static enum status refuse(struct buf *error, const char *sentence) {
@@ -39,36 +40,6 @@ static bool begins_object(struct slice line) {
     if (!slice_has_prefix(line, SLICE_LITERAL("{"))) return false;
     const struct slice inside = config_text_trim(slice_make(line.data + 1, line.len - 1));
     return slice_has_prefix(inside, SLICE_LITERAL("\""));
-}
-
-/* Obeys --encoding, but notes what speaks against it. */
-static enum status convert_as_told(struct row_reader *reader, struct buf *error) {
-    const struct slice start = line_reader_ahead(&reader->lines);
-    const bool was_utf8 = !reader->likely_encoding && json_is_text(start);
-    const enum status status = line_reader_convert(&reader->lines, reader->options.encoding, error);
-    if (status != STATUS_OK) return status;
-    const struct slice text = line_reader_ahead(&reader->lines);
-    if (was_utf8 && text.len > start.len)
-        (void)snprintf(reader->table.notice, sizeof(reader->table.notice),
-                       "the text looks like UTF-8; if it is, import it again without --encoding");
-    /* In the wrong byte order, a Latin letter becomes a character of three bytes. */
-    if (text.len > 0 && text.data[0] < 0xe0 && !encoding_by_zeros(text))
-        reader->likely_encoding = NULL;
-    return STATUS_OK;
-}
-
-static enum status choose_encoding(struct row_reader *reader, struct buf *error) {
-    const struct slice start = line_reader_ahead(&reader->lines);
-    const char *encoding = encoding_by_mark(start);
-    reader->knows_encoding = true;
-    reader->advice_on_binary = encoding_advice_on_binary(start);
-    if (encoding) return line_reader_convert(&reader->lines, encoding, error);
-    const char *likely = encoding_by_zeros(start);
-    /* Binary files have their zeros in runs. */
-    if (likely && !memmem(start.data, ENCODING_START_BYTES, "\0\0", 2))
-        reader->likely_encoding = likely;
-    const bool has_utf8_mark = line_without_mark(start).len < start.len;
-    return reader->options.encoding && !has_utf8_mark ? convert_as_told(reader, error) : STATUS_OK;
 }
 
 /* Whether a header may still come, below what would then be a title. */
@@ -89,11 +60,10 @@ static bool awaits_header(const struct row_reader *reader) {
 /* Before the first line. After BUSY it goes on where it was. */
 static enum status read_start(struct row_reader *reader, struct buf *error) {
     struct line_reader *lines = &reader->lines;
-    enum status status = STATUS_OK;
-    while (status == STATUS_OK && !lines->ended &&
-           line_reader_ahead(lines).len < ENCODING_START_BYTES)
-        status = line_reader_read_ahead(lines, error);
-    if (status == STATUS_OK && !reader->knows_encoding) status = choose_encoding(reader, error);
+    enum status status = line_reader_begin(lines, error);
+    if (lines->looks_like_utf8)
+        (void)snprintf(reader->table.notice, sizeof(reader->table.notice),
+                       "the text looks like UTF-8; if it is, import it again without --encoding");
     while (status == STATUS_OK && !lines->ended && awaits_header(reader))
         status = line_reader_read_ahead(lines, error);
     return status;
@@ -324,27 +294,22 @@ static enum status take_next_line(struct row_reader *reader, struct buf *error) 
 
 /* In a file of another encoding, the name of a column may not be found. */
 static bool may_hide_header(const struct row_reader *reader) {
-    const struct csv_names *names = &reader->options.csv.names;
     if (reader->state != ROW_IN_TABLE || reader->table.stage == CSV_IN_ROWS) return false;
     struct slice text = slice_from_buf(&reader->lines.pending);
     while (text.len > 0 && text.data[text.len - 1] >= 0x80) /* it may end inside a character */
         text.len--;
-    return (names->key || names->value) && !json_is_text(text) && !is_binary(text);
+    return !json_is_text(text) && !is_binary(text);
 }
 
-/* The sentence from `error_len` on blames a line. The cause may lie in the whole input. */
-static void explain_refusal(const struct row_reader *reader, size_t error_len, struct buf *error) {
-    if (reader->advice_on_binary) {
-        error->len = error_len;
-        buf_printf(error, "%s", reader->advice_on_binary);
-    } else if (reader->likely_encoding) {
-        error->len = error_len;
-        buf_printf(error,
-                   "the text seems to be UTF-16 without a byte order mark; give --encoding %s",
-                   reader->likely_encoding);
-    } else if (may_hide_header(reader)) {
-        buf_printf(error, ". The text is not UTF-8, so first try --encoding, such as windows-1252");
+/* The sentence from `error_len` on stays if the first line is text, and so may be what is wrong. */
+static void blame_encoding(const struct row_reader *reader, size_t error_len, struct buf *error) {
+    struct slice text = slice_from_buf(&reader->lines.pending);
+    if (json_is_text(line_take_whole(&text))) {
+        buf_printf(error, ". The text is not UTF-8, so first " ENCODING_ADVICE);
+        return;
     }
+    error->len = error_len;
+    buf_printf(error, "it is not UTF-8; " ENCODING_ADVICE);
 }
 
 enum status row_reader_next(struct row_reader *reader, struct buf *error) {
@@ -353,7 +318,8 @@ enum status row_reader_next(struct row_reader *reader, struct buf *error) {
     reader->first_line = reader->next_line;
     enum status status = reader->lines.number == 0 ? read_start(reader, error) : STATUS_OK;
     if (status == STATUS_OK) status = take_next_line(reader, error);
-    if (status == STATUS_INVALID) explain_refusal(reader, error_len, error);
+    if (status == STATUS_INVALID && may_hide_header(reader))
+        blame_encoding(reader, error_len, error);
     if ((status == STATUS_INVALID || status == STATUS_TOO_LARGE) && reader->first_line == 1 &&
         etcd_row_begins_dump(slice_from_buf(&reader->lines.pending))) {
         error->len = error_len;

@@ -55,12 +55,9 @@ struct row_reader {
     struct csv_table table;
     struct export_tally tally; /* since the last header */
     uint64_t as_of;            /* the earliest that a trailer has stated; 0: none */
-    bool knows_encoding;
-    bool has_met_lease; /* in a row of etcd */
-    bool keeps_base64;  /* the first document is a row of etcd */
-    bool may_be_drawn;  /* the header has bars, and the line below it is still to come */
-    /* What the first bytes suggest, or NULL. They only explain a refusal. */
-    const char *advice_on_binary, *likely_encoding;
+    bool has_met_lease;        /* in a row of etcd */
+    bool keeps_base64;         /* the first document is a row of etcd */
+    bool may_be_drawn;         /* the header has bars, and the line below it is still to come */
 };
 
 /* Where a reader stands between two rows. */

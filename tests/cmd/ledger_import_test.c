@@ -9,7 +9,6 @@
 
 #include "base/codec.h"
 #include "base/prng.h"
-#include "base/text/text.h"
 #include "cmd/ledger/import/sorter.h"
 #include "cmd/moment.h"
 #include "layers/ledger/files/date.h"
@@ -169,10 +168,6 @@ Test(ledger_import, agrees_with_the_c_library_on_any_moment) {
 
 /* ---- files ---- */
 
-static bool never(void *ctx) {
-    return false;
-}
-
 static void append_row(struct buf *out, const struct import_row *row) {
     buf_printf(out, "%" PRIu64 "%s", row->line, row->kind == IMPORT_WRONG_ROW ? "!" : "");
     for (enum import_role role = 0; role < IMPORT_ROLES && row->kind == IMPORT_ROW; role++) {
@@ -187,18 +182,18 @@ static void append_row(struct buf *out, const struct import_row *row) {
  * a wrong row a "!". Of a file that cannot be read, it expects a part of the sentence. */
 static void reads_bytes(struct import_reader_options options, struct slice input,
                         const char *expected) {
-    struct text_file text = {memfd_create("rows", MFD_CLOEXEC), .is_interrupted = never};
+    const int fd = memfd_create("rows", MFD_CLOEXEC);
     struct import_reader reader = {0};
     struct import_row row;
     struct buf out = {0}, error = {0};
-    cr_assert_eq(pwrite(text.fd, input.data, input.len, 0), (ssize_t)input.len);
-    enum status status = text_file_prepare(&text, &error);
-    if (status == STATUS_OK) status = import_reader_open(&reader, text.fd, &options, &error);
+    cr_assert_eq(pwrite(fd, input.data, input.len, 0), (ssize_t)input.len);
+    enum status status = import_reader_open(&reader, fd, &options, &error);
     for (int pass = 0; pass < 2 && status == STATUS_OK; pass++) {
         buf_clear(&out);
         cr_assert_eq(import_reader_rewind(&reader, &error), STATUS_OK);
-        while (import_reader_next(&reader, &error, &row) == STATUS_OK)
+        while ((status = import_reader_next(&reader, &error, &row)) == STATUS_OK)
             append_row(&out, &row);
+        if (status == STATUS_NOT_FOUND) status = STATUS_OK;
     }
     if (status == STATUS_OK)
         cr_expect_str_eq(buf_text(&out), expected);
@@ -207,7 +202,7 @@ static void reads_bytes(struct import_reader_options options, struct slice input
     import_reader_done(&reader);
     buf_done(&out);
     buf_done(&error);
-    cr_assert_eq(close(text.fd), 0);
+    cr_assert_eq(close(fd), 0);
 }
 
 static void reads(const char *input, const char *expected) {
@@ -242,16 +237,29 @@ Test(ledger_import, names_the_flag_for_a_header_that_is_unclear) {
     reads(ROW, "--columns");
 }
 
-Test(ledger_import, reads_the_encodings_that_the_bytes_show) {
+Test(ledger_import, takes_the_encoding_from_the_mark_or_the_flag_and_guesses_none) {
+    const struct import_reader_options western = {.encoding = "windows-1252"};
     struct buf wide = buf_from_slice(SLICE_LITERAL("\xff\xfe"));
     for (const char *at = HEADER "2024-01-02,\xe9,b,5\n"; *at; at++) {
         buf_append_byte(&wide, (uint8_t)*at);
         buf_append_byte(&wide, 0);
     }
     reads_bytes((struct import_reader_options){0}, slice_from_buf(&wide), "2 2024-01-02 é b 5|");
+    reads_bytes(western, slice_from_buf(&wide), "2 2024-01-02 é b 5|");
+    const struct slice unmarked = slice_make(wide.data + 2, wide.len - 2);
+    reads_bytes((struct import_reader_options){0}, unmarked, "line 1: it is not UTF-8");
+    reads_bytes((struct import_reader_options){.encoding = "utf-16le"}, unmarked,
+                "2 2024-01-02 é b 5|");
     buf_done(&wide);
-    reads(HEADER "2024-01-02,\xe9,b,5 \x80\n", "2 2024-01-02 é b 5 €|");
-    reads(HEADER "2024-01-02,é,b,5\n2024-01-02,\xe9,b,5\n", "line 3 is not UTF-8, but line 2");
+    reads_bytes(western, SLICE_LITERAL(HEADER "2024-01-02,\xe9,b,5 \x80\n"),
+                "2 2024-01-02 é b 5 €|");
+    reads_bytes(western, SLICE_LITERAL(HEADER ROW "\x81"), "line 3: it is not windows-1252");
+    reads(HEADER ROW "2024-01-02,\xe9,b,5\n",
+          "line 3: it is not UTF-8; name the file's encoding with --encoding");
+    reads("\ufeff" HEADER "\xe9\n", "line 2: it is not UTF-8, although");
+    reads_bytes((struct import_reader_options){0},
+                SLICE_LITERAL("date,from,to,amount,x\n2024-01-02,a,b,5.0,\0"), "2" FIELDS);
+    reads("PK\3\4\x14\n", "save the sheet as CSV");
 }
 
 Test(ledger_import, keeps_the_digits_of_json) {

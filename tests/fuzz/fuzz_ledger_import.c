@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/text/text.h"
 #include "layers/ledger/files/date.h"
 #include "layers/ledger/files/number.h"
 #include "layers/ledger/files/reader.h"
@@ -45,8 +44,9 @@ static void check_words(struct slice text) {
     ASSERT(!import_words_are_damaged(text) || !import_date_zone_is_unclear(text));
 }
 
-static void check_rows(int fd, bool is_statement) {
+static void check_rows(int fd, bool is_statement, const char *encoding) {
     const struct import_reader_options options = {
+        .encoding = encoding,
         .names = {.has_account = is_statement, .has_counter_account = is_statement}};
     struct import_reader reader;
     struct import_row row;
@@ -67,23 +67,14 @@ static void check_rows(int fd, bool is_statement) {
     buf_done(&error);
 }
 
-static bool never(void *ctx) {
-    return false;
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    struct text_file text = {memfd_create("rows", MFD_CLOEXEC), .is_interrupted = never};
-    struct buf error = {0};
+    const int fd = memfd_create("rows", MFD_CLOEXEC);
     check_number(slice_make(data, size));
     check_date(slice_make(data, size));
-    ASSERT(pwrite(text.fd, data, size, 0) == (ssize_t)size);
-    const enum status status = text_file_prepare(&text, &error);
-    ASSERT((status == STATUS_OK) == (error.len == 0));
-    if (status == STATUS_OK) {
-        check_rows(text.fd, false);
-        check_rows(text.fd, true);
-    }
-    ASSERT(close(text.fd) == 0);
-    buf_done(&error);
+    ASSERT(pwrite(fd, data, size, 0) == (ssize_t)size);
+    check_rows(fd, false, NULL);
+    check_rows(fd, true, NULL);
+    check_rows(fd, true, "windows-1252");
+    ASSERT(close(fd) == 0);
     return 0;
 }

@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "base/config/config_text.h"
 #include "base/memory.h"
-#include "base/text/text.h"
+#include "base/text/spool.h"
 #include "cmd/ledger/group.h"
 #include "cmd/ledger/import/choices.h"
 #include "cmd/ledger/import/decisions.h"
@@ -84,7 +84,8 @@ static const struct config_option option_table[] = {
            "refuse, earlier or later: for a time that a change of the clocks repeated or skipped"),
     CHOICE("order", order, "auto", "oldest-first|newest-first",
            "oldest-first or newest-first, for rows with one date; auto follows the other dates"),
-    TEXT("encoding", encoding, "a name of `iconv -l`; if empty, UTF-8, UTF-16 or Windows-1252"),
+    TEXT("encoding", encoding,
+         "of a file without a byte order mark, a name of `iconv -l`; if empty, UTF-8"),
     TEXT("delimiter", delimiter, "one character, or 'tab'; if empty, the one found in the header"),
     {"quoting", CONFIG_CHOICE, offsetof(struct options, quoting), "auto", CSV_QUOTING_CHOICES, 0, 0,
      CSV_QUOTING_HELP, .flag_only = true},
@@ -184,6 +185,7 @@ static const char *choose_reading(const struct options *options, struct arena *a
                                   struct import_reader_options *reading) {
     const char *wrong = csv_parse_delimiter(options->delimiter, &reading->delimiter);
     if (wrong) return wrong;
+    reading->encoding = options->encoding[0] ? options->encoding : NULL;
     reading->quoting = csv_parse_quoting(options->quoting);
     reading->columns = options->columns[0] ? options->columns : NULL;
     reading->names.has_account = options->account[0];
@@ -247,20 +249,18 @@ static bool is_interrupted(void *ctx) {
 }
 
 static int open_input(struct import_job *job, const struct import_reader_options *reading,
-                      struct text_file *text) {
-    const bool is_named = text->encoding;
+                      int *fd) {
     struct buf error = {0};
-    enum status status = text_file_prepare(text, &error);
+    enum status status = spool_input(fd, is_interrupted, job->session->kv, &error);
     if (status == STATUS_SHUTDOWN) {
         buf_done(&error);
         common_complain_text(job->session->command, "interrupted");
         return CMD_UNAVAILABLE;
     }
-    if (status == STATUS_OK && !is_named && text->encoding && text->encoding[0] == 'W')
+    if (status == STATUS_OK) status = import_reader_open(&job->reader, *fd, reading, &error);
+    if (job->reader.lines.looks_like_utf8)
         common_complain_text(job->session->command,
-                             "%s is not UTF-8, and is read as %s; --encoding names another",
-                             job->name, text->encoding);
-    if (status == STATUS_OK) status = import_reader_open(&job->reader, text->fd, reading, &error);
+                             "%s looks like UTF-8; if it is, leave out --encoding", job->name);
     if (status == STATUS_NOT_FOUND) buf_printf(&error, "it is empty");
     if (status != STATUS_OK) return import_job_fail_take(job, &error);
     buf_done(&error);
@@ -372,13 +372,12 @@ static int prepare_file(const struct options *options, struct import_job *job) {
         common_complain_text(table.command, "%s", wrong);
         return CMD_USAGE;
     }
-    struct text_file text = {open_file(path), options->encoding[0] ? options->encoding : NULL,
-                             is_interrupted, job->session->kv};
-    if (text.fd < 0) return CMD_USAGE;
+    int fd = open_file(path);
+    if (fd < 0) return CMD_USAGE;
     job->name = strcmp(path, "-") == 0 ? "standard input" : path;
-    int exit_code = open_input(job, &reading, &text);
+    int exit_code = open_input(job, &reading, &fd);
     if (exit_code == CMD_OK) exit_code = read_file(options, job);
-    (void)close(text.fd); /* only read from */
+    (void)close(fd); /* only read from */
     if (exit_code == CMD_OK) exit_code = import_make_transfers(job);
     if (job->choices) return import_choices_refuse(job, exit_code);
     if (exit_code == CMD_OK) exit_code = import_check_balances(job);

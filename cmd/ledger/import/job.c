@@ -110,6 +110,7 @@ int import_job_read_rows(struct import_job *job, const char *verb, import_row_fn
         buf_clear(&error);
         if (++progress.rows % ROWS_PER_LOOK != 0 || exit_code != CMD_OK) continue;
         progress.bytes = reader->lines.taken_bytes;
+        if (reader->lines.converter) progress.total_bytes = 0; /* it counts converted bytes */
         progress_show(&progress);
         exit_code = import_job_check_signals(job);
     }

@@ -19,8 +19,11 @@
 enum status import_reader_rewind(struct import_reader *reader, struct buf *error) {
     const int fd = reader->lines.fd;
     line_reader_done(&reader->lines);
-    reader->lines =
-        (struct line_reader){.fd = fd, .line_bytes_max = LINE_BYTES_MAX, .cr_ends_line = true};
+    reader->lines = (struct line_reader){.fd = fd,
+                                         .line_bytes_max = LINE_BYTES_MAX,
+                                         .cr_ends_line = true,
+                                         .checks_utf8 = true,
+                                         .encoding = reader->options.encoding};
     reader->next_leg = NULL;
     reader->record.in_quotes = false;
     if (lseek(fd, 0, SEEK_SET) == 0) return STATUS_OK;
@@ -30,12 +33,14 @@ enum status import_reader_rewind(struct import_reader *reader, struct buf *error
 
 static enum status next_line(struct import_reader *reader, struct buf *error,
                              struct slice *ret_line) {
+    struct buf wrong = {0};
     enum status status;
     do
-        status = line_reader_next(&reader->lines, error, ret_line);
+        status = line_reader_next(&reader->lines, &wrong, ret_line);
     while (status == STATUS_BUSY);
-    if (status != STATUS_OK && status != STATUS_NOT_FOUND)
-        buf_printf(error, " (line %" PRIu64 ")", reader->lines.number + 1);
+    if (wrong.len > 0)
+        buf_printf(error, "line %" PRIu64 ": %s", reader->lines.number + 1, buf_text(&wrong));
+    buf_done(&wrong);
     return status;
 }
 

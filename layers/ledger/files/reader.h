@@ -25,8 +25,9 @@ struct import_selector {
 
 struct import_reader_options {
     struct import_names names;
-    uint8_t delimiter;   /* 0: the header shows it */
-    const char *columns; /* names with commas, in place of a header; NULL: the file has one */
+    const char *encoding; /* of a file without a byte order mark; NULL: UTF-8 */
+    uint8_t delimiter;    /* 0: the header shows it */
+    const char *columns;  /* names with commas, in place of a header; NULL: the file has one */
     enum csv_quoting quoting;
     size_t skipped_count;
     const uint64_t *skipped_lines; /* they are remarks, whatever they hold */
@@ -67,7 +68,7 @@ struct import_reader {
     size_t first_row_fields;
 };
 
-/* Borrows a regular file of UTF-8, and what the options point to. NOT_FOUND: it is blank. With a
+/* Borrows a regular file, and what the options point to. NOT_FOUND: it is blank. With a
  * sentence: INVALID, IO, TOO_LARGE. Call import_reader_done in any case. */
 enum status import_reader_open(struct import_reader *reader, int fd,
                                const struct import_reader_options *options,

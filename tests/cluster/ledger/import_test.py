@@ -76,10 +76,13 @@ class Import(unittest.TestCase):
 
     def test_a_bank_statement_gives_the_balances_of_past_years(self) -> None:
         self.file.write_bytes(STATEMENT.encode("latin-1"))
-        said = self.ledger("import", str(self.file), *GIRO, code=1)[1]
+        flags = (str(self.file), *GIRO)
+        self.assertRegex(self.ledger("import", *flags, code=1)[1], r"line \d: .*UTF-8.*--encoding")
+        flags += ("--encoding=latin1",)
+        said = self.ledger("import", *flags, code=1)[1]
         self.assertIn("--opening-balance=500.00", said)
         self.assertIn("line 9 is skipped: Summe", said)
-        flags = (str(self.file), *GIRO, "--opening-balance=500.00")
+        flags += ("--opening-balance=500.00",)
         self.assertIn("would import 5 transfers and open 2 accounts",
                       self.ledger("import", *flags, "--dry-run", "--seal")[0])
         self.assertEqual(self.balances(), {})
