@@ -38,7 +38,7 @@ static void check_date(struct slice text) {
 }
 
 static void check_words(struct slice text) {
-    ASSERT(!import_words_say_settled(text) || !import_words_say_unsettled(text));
+    ASSERT(!import_words_say_unsettled(text) || text.len > 0);
     ASSERT(import_words_currency(text).len <= text.len);
     ASSERT(import_words_summary(text) == IMPORT_NO_SUMMARY || text.len > 0);
     ASSERT(!import_words_are_damaged(text) || !import_date_zone_is_unclear(text));

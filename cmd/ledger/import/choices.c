@@ -1,7 +1,5 @@
 #include "cmd/ledger/import/choices.h"
 
-#include <strings.h>
-
 #include "base/codec.h"
 #include "cmd/ledger/decimal.h"
 
@@ -12,8 +10,8 @@
 #define SORTER_MEMORY_BYTES (4U << 20)
 #define AMOUNT_WIDTH 17
 
-/* The rows with one value are a group. Those of further values share the last two. */
-enum { OTHERS_IN_DOUBT = VALUES_MAX, OTHERS, GROUPS };
+/* The rows with one value are a group. Those of further values share the last. */
+enum { OTHERS = VALUES_MAX, GROUPS };
 #define ALL_GROUPS ((1U << GROUPS) - 1)
 
 /* Equal rows without ids, of which the ledger has some. Their ids count those that are chosen, so
@@ -28,8 +26,7 @@ struct import_choice {
     struct import_choice *next;
     struct import_clue clue;
     const char *why;
-    bool (*is_in_doubt)(enum import_topic topic, struct slice value);
-    const struct import_account *account; /* that of the first row in doubt */
+    const struct import_account *account; /* that of the first row with the clue's value */
     struct slice values[VALUES_MAX];
     size_t value_count;
     bool has_more; /* values than those */
@@ -40,30 +37,22 @@ struct import_choice {
     size_t overlap_count;
 };
 
-void import_choices_add(struct import_job *job, struct import_clue clue, const char *why,
-                        bool (*is_in_doubt)(enum import_topic topic, struct slice value)) {
+void import_choices_add(struct import_job *job, struct import_clue clue, const char *why) {
     struct import_choice **end = &job->choices;
     for (; *end; end = &(*end)->next)
         if ((*end)->clue.column == clue.column) return;
     *end = arena_alloc(&job->session->arena, sizeof(**end));
-    **end = (struct import_choice){.clue = clue, .why = why, .is_in_doubt = is_in_doubt};
+    **end = (struct import_choice){.clue = clue, .why = why};
     (*end)->rows = import_sorter_new(SORTER_MEMORY_BYTES);
 }
 
 /* ---- sums ---- */
 
-/* As for --only. */
-static bool is_same_value(struct slice a, struct slice b) {
-    return a.len == b.len &&
-           (a.len == 0 || strncasecmp((const char *)a.data, (const char *)b.data, a.len) == 0);
-}
-
-static size_t group_of(struct import_job *job, struct import_choice *choice, struct slice value,
-                       bool is_in_doubt) {
+static size_t group_of(struct import_job *job, struct import_choice *choice, struct slice value) {
     for (size_t i = 0; i < choice->value_count; i++)
-        if (is_same_value(choice->values[i], value)) return i;
+        if (import_is_same_value(choice->values[i], value)) return i;
     choice->has_more |= choice->value_count == VALUES_MAX;
-    if (choice->has_more) return is_in_doubt ? OTHERS_IN_DOUBT : OTHERS;
+    if (choice->has_more) return OTHERS;
     choice->values[choice->value_count] = arena_copy(&job->session->arena, value);
     return choice->value_count++;
 }
@@ -102,10 +91,10 @@ int import_choices_take(struct import_job *job, const struct import_movement *mo
     for (struct import_choice *each = job->choices; each && exit_code == CMD_OK;
          each = each->next) {
         const struct slice value = import_reader_field(&job->reader, each->clue.column);
-        const bool is_in_doubt = each->is_in_doubt(job->reader.topics[each->clue.column], value);
-        if (is_in_doubt && !each->account) each->account = movement->account;
+        if (!each->account && slice_equal(value, each->clue.value))
+            each->account = movement->account;
         exit_code = add_record(job, each, movement->is_id_made_up, movement->id,
-                               group_of(job, each, value, is_in_doubt), movement);
+                               group_of(job, each, value), movement);
     }
     return exit_code;
 }
@@ -220,10 +209,7 @@ static void show_sums(const struct import_job *job, const struct import_choice *
     show(job, choice, closing_with(choice, 0), "without any new row, plus", 0);
     for (size_t i = 0; i < choice->value_count; i++)
         show(job, choice, added_by(choice, 1U << i), "for", 1U << i);
-    if (choice->has_more) {
-        show(job, choice, added_by(choice, 1U << OTHERS_IN_DOUBT), "for other values in doubt", 0);
-        show(job, choice, added_by(choice, 1U << OTHERS), "for all the rest", 0);
-    }
+    if (choice->has_more) show(job, choice, added_by(choice, 1U << OTHERS), "for all the rest", 0);
     if (choice->overlaps)
         common_complain_text(job->session->command,
                              "some rows equal booked ones, so these sums may not add up; check "
@@ -260,11 +246,10 @@ static void show_matches(const struct import_job *job, const struct import_choic
 }
 
 static void refuse(struct import_job *job, const struct import_choice *choice, bool has_balances) {
-    import_job_refuse(job, choice->clue.line,
-                      "'%.*s' is '%.*s', %s; say which rows count, with --only or --except%s",
-                      IMPORT_TEXT(job->reader.header[choice->clue.column]),
-                      IMPORT_TEXT(choice->clue.value), choice->why,
-                      job->account ? ", and give the bank's balance as --closing-balance" : "");
+    import_job_refuse(
+        job, choice->clue.line, "'%.*s' is '%.*s', %s; say which rows count, with --only%s",
+        IMPORT_TEXT(job->reader.header[choice->clue.column]), IMPORT_TEXT(choice->clue.value),
+        choice->why, job->account ? ", and give the bank's balance as --closing-balance" : "");
     if (!has_balances || !choice->account || choice->overlap_count > OVERLAPS_MAX) return;
     common_complain_text(job->session->command, "the closing balance of account %.*s%s would be",
                          IMPORT_TEXT(choice->account->node.key),

@@ -6,8 +6,7 @@
 #include "cmd/ledger/import/job.h"
 
 /* In the survey: the clue's column needs a choice. `why` is static, and follows the value. */
-void import_choices_add(struct import_job *job, struct import_clue clue, const char *why,
-                        bool (*is_in_doubt)(enum import_topic topic, struct slice value));
+void import_choices_add(struct import_job *job, struct import_clue clue, const char *why);
 /* The reader's current row. Returns an exit code. */
 int import_choices_take(struct import_job *job, const struct import_movement *movement);
 /* Ends a job that has choices, after the step that has returned `exit_code`. It shows balances only

@@ -1,6 +1,5 @@
 #include "cmd/ledger/import/clues.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 
 #include "base/memory.h"
@@ -17,9 +16,8 @@ struct doubt {
 
 struct column {
     struct doubt unsettled, other; /* the column's topic tells what the other doubt is */
-    struct doubt undone;           /* of a State: a value that no address has */
     struct buf first_value;
-    bool has_settled, has_other_statuses; /* than the first one in doubt */
+    bool has_value, has_several_values; /* of a status, among the rows that move money */
     uint64_t fitting_signs;
     struct doubt positive_purchases;
     bool has_negative_payment;
@@ -51,7 +49,6 @@ void import_clues_free(struct import_clues *clues) {
         struct column *column = &clues->columns[i];
         buf_done(&column->unsettled.value);
         buf_done(&column->other.value);
-        buf_done(&column->undone.value);
         buf_done(&column->positive_purchases.value);
         buf_done(&column->first_value);
     }
@@ -89,42 +86,17 @@ static bool is_yes(struct slice value) {
     return scan_is_among(value, "true,t,yes,y,1,x,ja,wahr,oui");
 }
 
-static bool is_usual_status(struct slice value) {
-    return import_words_include(value, "pending,failed,declined,processing,scheduled,authorized,"
-                                       "authorised,draft,error,not,requires,awaiting");
+static bool is_status(enum import_topic topic) {
+    return topic == IMPORT_ABOUT_STATUS || topic == IMPORT_ABOUT_STATE;
 }
 
-static bool is_unsettled(enum import_topic topic, struct slice value) {
-    if (topic == IMPORT_ABOUT_FAILURE && is_yes(value)) return true;
-    if (topic == IMPORT_ABOUT_SUCCESS && scan_is_among(value, "false,f,no,n,nein,falsch,non"))
-        return true;
-    if ((topic == IMPORT_ABOUT_STATUS || topic == IMPORT_ABOUT_STATE) && is_usual_status(value))
-        return true;
-    return import_words_say_unsettled(value);
-}
-
-static bool is_in_doubt(enum import_topic topic, struct slice value) {
-    const bool is_status = topic == IMPORT_ABOUT_STATUS || topic == IMPORT_ABOUT_STATE;
-    return value.len > 0 &&
-           (is_unsettled(topic, value) || (is_status && !import_words_say_settled(value)));
-}
-
-/* One whole word, unlike "New York" or "NewYork", and longer than a state's code. */
-static bool is_no_place(struct slice value) {
-    for (size_t i = 0; i < value.len; i++)
-        if (!scan_is_letter(value.data[i]) ||
-            (i > 0 && islower(value.data[i - 1]) && isupper(value.data[i])))
-            return false;
-    return value.len > 2 && import_words_doubt_settlement(value);
-}
-
-/* Whether it is not known to mean settled. */
-static bool take_status(struct column *column, struct slice status) {
-    const bool is_settled = import_words_say_settled(status);
-    column->has_settled |= is_settled;
-    if (column->other.count > 0 && !slice_equal(status, slice_from_buf(&column->other.value)))
-        column->has_other_statuses = true;
-    return !is_settled;
+/* An empty status is a value like any other. */
+static void take_status(struct column *column, const struct import_row *row, struct slice value) {
+    if (!column->has_value) buf_assign(&column->first_value, value);
+    column->has_value = true;
+    column->has_several_values |=
+        !import_is_same_value(value, slice_from_buf(&column->first_value));
+    if (value.len > 0) note(&column->other, row, value);
 }
 
 /* Whether the type of a statement's row contradicts the sign that its amount would get. */
@@ -150,11 +122,6 @@ static bool casts_doubt(struct import_clues *clues, size_t index, const struct i
                         struct slice value) {
     struct column *column = &clues->columns[index];
     switch (clues->job->reader.topics[index]) {
-    case IMPORT_ABOUT_STATUS:
-        return take_status(column, value);
-    case IMPORT_ABOUT_STATE:
-        if (is_no_place(value)) note(&column->undone, row, value);
-        return take_status(column, value);
     case IMPORT_ABOUT_TYPE:
         return take_type(clues, column, row, value);
     case IMPORT_ABOUT_FEE:
@@ -182,8 +149,9 @@ void import_clues_take(struct import_clues *clues, const struct import_row *row)
         if (reader->topics[i] == IMPORT_ABOUT_NO_MONEY) continue;
         struct column *column = &clues->columns[i];
         const struct slice value = import_reader_field(reader, i);
+        if (moves && is_status(reader->topics[i])) take_status(column, row, value);
         if (value.len == 0) continue;
-        if (moves && is_unsettled(reader->topics[i], value) &&
+        if (moves && import_words_say_unsettled(value) &&
             !import_reader_selects(reader, IMPORT_ONLY, i)) {
             note(&column->unsettled, row, value);
         } else if ((moves || reader->topics[i] == IMPORT_ABOUT_FEE) &&
@@ -219,7 +187,6 @@ static bool are_signs_open(const struct import_job *job) {
            job->forms.unmarked != IMPORT_UNMARKED_CREDIT;
 }
 
-static const char on_status[] = "which may not mean settled";
 static const char on_fee[] = "and that fee would be lost; book it with --fee-column '@' "
                              "--fee-account ACCOUNT, and add --fee-included if the amounts are net "
                              "of it";
@@ -229,10 +196,6 @@ static const char *advice_on(const struct import_clues *clues, size_t index) {
     const struct import_forms *forms = &clues->job->forms;
     const struct column *column = &clues->columns[index];
     switch (clues->job->reader.topics[index]) {
-    case IMPORT_ABOUT_STATUS:
-        return on_status;
-    case IMPORT_ABOUT_STATE:
-        return column->has_settled ? on_status : NULL;
     case IMPORT_ABOUT_TYPE:
         /* Some banks give a refund the type of the purchase. */
         if (!are_signs_open(clues->job) ||
@@ -294,18 +257,30 @@ static void refuse(struct import_job *job, size_t index, const struct doubt *dou
     refuse_clue(job, clue_of(job, index, doubt), advice);
 }
 
-static void ask(struct import_job *job, size_t index, const struct doubt *doubt, const char *why) {
-    import_choices_add(job, clue_of(job, index, doubt), why, is_in_doubt);
+/* No status is taken to mean that a row counts. --only names those that do, and then the column
+ * is not judged. --except decides as much only if it leaves one value. */
+static void judge_status(const struct import_clues *clues, size_t index) {
+    struct import_job *job = clues->job;
+    const struct column *column = &clues->columns[index];
+    const bool is_chosen = !column->has_several_values &&
+                           import_reader_has_selector(&job->reader, IMPORT_EXCEPT, index);
+    if (column->other.count == 0 || is_chosen) return;
+    import_choices_add(job, clue_of(job, index, &column->other),
+                       job->reader.topics[index] == IMPORT_ABOUT_STATUS
+                           ? "and a status does not tell by itself whether money has moved"
+                           : "which may be a status (if it is none, give --ignore-column)");
 }
 
 static void judge_column(const struct import_clues *clues, size_t index) {
     struct import_job *job = clues->job;
     const struct column *column = &clues->columns[index];
     if (column->unsettled.count > 0)
-        ask(job, index, &column->unsettled, "so this money may never have moved");
-    if (column->undone.count > 0 && column->has_other_statuses && !column->has_settled &&
-        !is_left_to_balances(clues, &column->undone))
-        ask(job, index, &column->undone, on_status);
+        import_choices_add(job, clue_of(job, index, &column->unsettled),
+                           "so this money may never have moved");
+    if (is_status(job->reader.topics[index])) {
+        judge_status(clues, index);
+        return;
+    }
     if (column->positive_purchases.count > 0 && column->has_negative_payment && are_signs_open(job))
         refuse(job, index, &column->positive_purchases,
                "but the account would receive the amount; give --negate for a card's statement, or "
@@ -319,8 +294,6 @@ static void judge_column(const struct import_clues *clues, size_t index) {
         refuse(job, index, &column->other,
                "and that fee would be lost unless it is a leg too; if it is, give --ignore-column "
                "'@', or else book it with --fee-column '@' --fee-account ACCOUNT");
-    } else if (advice == on_status) {
-        ask(job, index, &column->other, on_status);
     } else {
         refuse(job, index, &column->other, advice);
     }

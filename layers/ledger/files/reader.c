@@ -119,7 +119,7 @@ static bool find_selected(struct import_reader *reader, struct buf *error) {
     return true;
 }
 
-static bool is_same_value(struct slice value, struct slice given) {
+bool import_is_same_value(struct slice value, struct slice given) {
     given = config_text_trim(given);
     return value.len == given.len &&
            (value.len == 0 ||
@@ -132,10 +132,17 @@ bool import_reader_selects(const struct import_reader *reader, enum import_selec
     for (size_t i = 0; i < reader->options.selector_count; i++) {
         if (reader->selected[i] != index || reader->options.selectors[i].kind != kind) continue;
         struct slice list = slice_from_text(reader->options.selectors[i].values);
-        if (is_same_value(value, list)) return true;
+        if (import_is_same_value(value, list)) return true;
         while (list.len > 0)
-            if (is_same_value(value, slice_next_item(&list))) return true;
+            if (import_is_same_value(value, slice_next_item(&list))) return true;
     }
+    return false;
+}
+
+bool import_reader_has_selector(const struct import_reader *reader, enum import_selector_kind kind,
+                                size_t index) {
+    for (size_t i = 0; i < reader->options.selector_count; i++)
+        if (reader->selected[i] == index && reader->options.selectors[i].kind == kind) return true;
     return false;
 }
 

@@ -68,12 +68,11 @@ enum import_topic import_words_topic(struct slice name) {
             "bookingstatus,postingstatus,settlementstatus,financialstatus,orderstatus,chargestatus,"
             "statuscode,transactionstate,paymentstate,result,outcome,buchungsstatus,statut",
         [IMPORT_ABOUT_STATE] = "state,état,etat,estado,stato,situação,stav,stan,állapot,durum,"
-                               "статус,статусоперации,состояние,стан,状态,交易状态,当前状态",
-        [IMPORT_ABOUT_FAILURE] =
-            "pending,ispending,failed,isfailed,declined,isdeclined,void,voided,"
-            "isvoid,cancelled,canceled,deleted,isdeleted,rejected,storniert",
-        [IMPORT_ABOUT_SUCCESS] = "settled,issettled,captured,paid,ispaid,posted,booked,completed,"
-                                 "success,successful,succeeded,livemode",
+                               "статус,статусоперации,состояние,стан,状态,交易状态,当前状态,"
+                               "pending,ispending,failed,isfailed,declined,isdeclined,void,voided,"
+                               "isvoid,cancelled,canceled,deleted,isdeleted,rejected,storniert,"
+                               "settled,issettled,captured,paid,ispaid,posted,booked,completed,"
+                               "success,successful,succeeded,livemode",
         [IMPORT_ABOUT_TYPE] = "type,kind,transactiontype,entrytype,typ,indicator,sign,"
                               "creditdebitindicator,debitcreditindicator,sollhabenkennzeichen",
         [IMPORT_ABOUT_FEE_CURRENCY] = "feecurrency,feescurrency,commissioncurrency,feeasset",
@@ -128,19 +127,6 @@ struct slice import_words_currency(struct slice text) {
 
 /* ---- values ---- */
 
-bool import_words_say_settled(struct slice value) {
-    return is_one_of(value, "completed,complete,posted,settled,succeeded,success,successful,paid,"
-                            "paidout,booked,book,cleared,reconciled,captured,processed,executed,"
-                            "confirmed,available,done,ok,sent,received,gebucht,umsatzgebucht,"
-                            "abgeschlossen,ausgeführt,terminé,effectué,completado,completato,"
-                            "voltooid,concluído,finished,credited,debited,transferred,deposited,"
-                            "erfolgreich,bezahlt,verbucht,exécuté,payé,comptabilisé,completada,"
-                            "pagado,eseguito,contabilizzato,geboekt,betaald,wykonana,zrealizowana,"
-                            "zaksięgowana,provedeno,bokförd,bokført,udført,zaúčtováno,könyvelt,"
-                            "tamamlandı,исполнено,выполнено,проведено,успешно,виконано,"
-                            "成功,交易成功,支付成功,退款成功");
-}
-
 bool import_words_say_unsettled(struct slice value) {
     return is_one_of(value,
                      "pending,pdng,failed,failure,declined,denied,rejected,refused,cancelled,"
@@ -151,17 +137,6 @@ bool import_words_say_unsettled(struct slice value) {
                      "inbehandeling,mislukt,geannuleerd,pendente,oczekująca,odrzucona,zamítnuto,"
                      "függőben,beklemede,вобработке,отклонено,отменено,вобробці,відхилено,"
                      "处理中,失败,交易失败,交易关闭");
-}
-
-bool import_words_doubt_settlement(struct slice status) {
-    for (struct slice rest = status; rest.len > 0;)
-        if (import_words_say_unsettled(take_word(&rest))) return true;
-    return import_words_include(
-        status, "new,open,created,initiated,submitted,queued,waiting,upcoming,planned,progress,"
-                "transit,review,hold,held,reserved,blocked,stopped,unconfirmed,unclaimed,uncleared,"
-                "returned,reversed,refunded,bounced,disputed,chargeback,abandoned,aborted,deleted,"
-                "process,unposted,requested,authorization,authorisation,auth,cancel,reject,fail,"
-                "removed,partial,partially,test,false,no,n,offen,geplant,reserviert,retour");
 }
 
 /* Whether the simplified text is one of the phrases, perhaps with a date behind it. */

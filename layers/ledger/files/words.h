@@ -9,9 +9,7 @@ enum import_topic {
     IMPORT_ABOUT_ANYTHING,
     IMPORT_ABOUT_NO_MONEY, /* a free text, or the status of something else */
     IMPORT_ABOUT_STATUS,
-    IMPORT_ABOUT_STATE,   /* a status, or a part of an address */
-    IMPORT_ABOUT_FAILURE, /* yes or no */
-    IMPORT_ABOUT_SUCCESS, /* yes or no */
+    IMPORT_ABOUT_STATE, /* perhaps a status, but also a part of an address, or a date */
     IMPORT_ABOUT_TYPE,
     IMPORT_ABOUT_FEE,
     IMPORT_ABOUT_FEE_CURRENCY,
@@ -30,10 +28,8 @@ enum import_summary {
 };
 
 enum import_topic import_words_topic(struct slice name);
-bool import_words_say_settled(struct slice value);
+/* For a column of any name. No word shows the opposite: that a row counts. */
 bool import_words_say_unsettled(struct slice value);
-/* Whether a status has a word by which the money may not have moved, or may have come back. */
-bool import_words_doubt_settlement(struct slice status);
 enum import_summary import_words_summary(struct slice value);
 /* Whether any word of the text is in the list, which has a comma between them. */
 bool import_words_include(struct slice text, const char *list);

@@ -66,8 +66,10 @@ class Export:
             ("Status", "succeeded", "failed"), ("State", "COMPLETED", "REVERTED"),
             ("Info", "Umsatz gebucht", "Umsatz vorgemerkt"), ("kind", "transfer", "pending"),
             ("Captured", "true", "false"), ("Status", "Maksettu", "Hylätty")])
-        if self.draw.random() < 0.4:
+        has_unsettled = self.draw.random() < 0.4
+        if has_unsettled:
             self.rows.insert(self.draw.randrange(len(self.rows)), Row(90000, is_settled=False))
+        if has_unsettled or name not in ("Info", "kind"):
             self.needs[f"'{name}' is '"] = ("--only", f"{name}={good}")
         if self.draw.random() < 0.3:
             self.rows.append(Row(sum(row.cents for row in self.books), text=self.draw.choice(
@@ -164,7 +166,7 @@ class Styles(unittest.TestCase):
         while (done := self.ledger("import", "-", *flags, text=text)).returncode != 0:
             causes = [cause for cause in export.needs if cause in done.stderr]
             self.assertTrue(causes, f"{flags}\n{text}{done.stderr}")
-            self.assertNotRegex(done.stderr, "-column none|--ignore-column")
+            self.assertNotRegex(done.stderr, "-column none|--ignore-column[^)]")
             flags += export.needs.pop(causes[0])
         nets = [row.cents - row.fee for row in export.books]
         self.assertEqual(json.loads(done.stdout)["accounts"][0], {
@@ -184,8 +186,7 @@ class Styles(unittest.TestCase):
                 self.check_export(Export(seed))
 
     def test_harmless_columns_need_no_flag(self) -> None:
-        for head, first, second in [("State", "CA", "NY"), ("Fee,Balance", "0,9.00", "1.00,7.00"),
-                                    ("Status,Balance", "Refunded,9.00", "Completed,7.00"),
+        for head, first, second in [("Status", "", ""), ("Fee,Balance", "0,9.00", "1.00,7.00"),
                                     ("Net,VAT", "8.00,1.00", "-2.00,0"),
                                     ("Memo", "Opening balance", "pending")]:
             rows = f"Date,Amount,{head}\n2024-01-01,9.00,{first}\n2024-01-02,-2.00,{second}\n"
@@ -212,7 +213,7 @@ class Styles(unittest.TestCase):
         notes, quoted = rows("category", "Salary", "Void"), rows("status", "Quoted", "Quoted")
         self.assertEqual(self.closing(notes, "--except", "category=Void")["ada"], 5000)
         self.assertEqual(self.closing(notes, "--ignore-column", "category")["ada"], 4900)
-        self.assertIn("may not mean settled", self.refusal(quoted))
+        self.assertIn("--only 'status=Quoted'", self.refusal(quoted))
         self.assertEqual(self.closing(quoted, "--only", "status=Quoted")["ada"], 4900)
 
     def choices(self, text: str, *more: str) -> dict[str, list[str]]:
@@ -234,12 +235,13 @@ class Styles(unittest.TestCase):
             for closing, flags in choices.items():
                 self.load(text, *GIRO, *flags, "--dry-run", "--unmarked=credit",
                           f"--closing-balance={closing}")
-        for state in "New York", "NewYork":
-            self.assertEqual(self.closing(rows("State", state, "NO", "Ohio"), *GIRO)["giro"], 6500)
+        places = rows("State", "New York", "NO", "Ohio")
+        self.assertIn("--ignore-column", self.refusal(places, *GIRO))
+        self.assertEqual(self.closing(places, *GIRO, "--ignore-column=State")["giro"], 6500)
         many = "Date,Amount,Status\n2024-03-01,50.00,Paid\n" + "".join(
             f"2024-03-02,1.00,S{number}\n" for number in range(20))
         self.assertRegex(self.refusal(many, *GIRO, "--unmarked=credit"),
-                         "(?s)50.00 for --only 'Status=Paid'.* 9.00 for other values in doubt")
+                         "(?s)50.00 for --only 'Status=Paid'.* 9.00 for all the rest")
         self.assertIn("too many values",
                       self.refusal(many, *GIRO, "--unmarked=credit", "--closing-balance=50.00"))
         self.load("Date,Amount\n2024-02-01,1000.00\n2024-03-01,100.00\n", *GIRO)
@@ -307,27 +309,30 @@ class Styles(unittest.TestCase):
             self.assertIn("spreadsheet",
                           self.refusal(f"date,from,to,amount\n2024-01-01,a,{account},1.00\n"))
 
-    def test_an_unknown_status_stops_an_import(self) -> None:
+    def test_no_status_counts_until_a_flag_says_so(self) -> None:
         rows = "Date,Amount,Status\n2024-01-01,9.00,{}\n2024-01-02,-2.00,{}\n".format
-        for other in "Maksettu", "Hylätty", "Completed", "":
-            for text in rows("Maksettu", other), rows(other, "Maksettu"):
-                self.assertIn("may not mean settled", self.refusal(text, *GIRO))
-        for status in "Cancelled by user", "PAYMENT_REJECTED", "In process":
-            self.assertIn("may not mean settled", self.refusal(rows(status, status), *GIRO))
-        for flags in ("--except", "Status=Maksettu"), ("--only", "Date=2024-01-02"):
-            self.assertIn("may not mean settled",
+        for other in "Completed", "Hylätty", "":
+            for text in rows("Completed", other), rows(other, "Completed"):
+                self.assertIn("7.00 with --only 'Status=", self.refusal(text, *GIRO))
+        for flags in ("--except", "Status=Failed"), ("--only", "Date=2024-01-02"):
+            self.assertIn("say which rows count",
                           self.refusal(rows("Maksettu", "Hylätty"), *GIRO, *flags))
-        self.assertIn("may not mean settled", self.refusal(
+        self.assertIn("may never have moved",
+                      self.refusal(rows("Failed", "Pending"), *GIRO, "--except=Status=Failed"))
+        self.assertIn("say which rows count", self.refusal(
             rows("Hylätty", "Hylätty"), *GIRO, "--and", os.devnull, *GIRO))
+        for flag in "--only=Status=Hylätty", "--except=Status=Maksettu":
+            self.assertEqual(self.closing(rows("Maksettu", "Hylätty"), *GIRO, flag)["giro"], -200)
 
     def test_statuses_and_currencies_count_in_other_languages(self) -> None:
         rows = "Date,Amount,{}\n2024-01-01,-9.00,{}\n2024-01-02,-2.00,{}\n".format
         for head, good, bad in [("Статус", "Исполнено", "В обработке"),
                                 ("СТАТУС", "УСПЕШНО", "ХОЛД"), ("交易状态", "交易成功", "等待付款"),
                                 ("Valutacode", "EUR", "USD"), ("Валюта счета", "EUR", "USD")]:
-            self.assertEqual(self.closing(rows(head, good, good), *GIRO)["giro"], -1100)
+            self.assertEqual(
+                self.closing(rows(head, good, good), *GIRO, f"--only={head}={good}")["giro"], -1100)
             mixed = rows(head, good, bad)
-            self.assertRegex(self.refusal(mixed, *GIRO), f"'{head}' .*{bad}")
+            self.assertRegex(self.refusal(mixed, *GIRO), f"(?s)'{head}' .*{bad}")
             self.assertEqual(self.closing(mixed, *GIRO, f"--except={head}={bad}")["giro"], -900)
         self.assertIn("--date-column", self.refusal("Дата,Сумма\n2024-01-01,-9.00\n", *GIRO))
 
