@@ -32,6 +32,8 @@ threads_dep = dependency('threads')
 xxhash_dep = dependency('libxxhash')
 yaml_dep = dependency('yaml-0.1')
 json_dep = dependency('libcjson')
+# Its pkg-config file defines a macro that is meant for the library's own build.
+utf8proc_dep = dependency('libutf8proc').partial_dependency(link_args: true, links: true)
 sanitized = get_option('b_sanitize') != 'none'
 
 # One static library per folder; each declares exactly what it may depend on (tests/layering.sh).

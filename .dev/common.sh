@@ -7,7 +7,7 @@
 packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config libgrpc-dev librocksdb-dev libprotobuf-c-dev
     protobuf-c-compiler protobuf-compiler libcriterion-dev libjemalloc-dev libyaml-dev libxxhash-dev
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev
-    libzstd-dev libcurl4-openssl-dev libexpat1-dev librdkafka-dev lld ccache"
+    libzstd-dev libcurl4-openssl-dev libexpat1-dev librdkafka-dev libutf8proc-dev lld ccache"
 packages_rocksdb="cmake liblz4-dev patch curl ca-certificates" # to compile the pinned release
 packages_clang="clang libclang-rt-dev"
 packages_go="golang-go golang-google-grpc-dev protoc-gen-go-1-3"

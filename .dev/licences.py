@@ -22,6 +22,7 @@ LIBRARIES = {
     "LGPL-2.1-or-later": "glibc gnutls28 libmicrohttpd libtasn1 rtmpdump",
     "LGPL-3.0-or-later OR GPL-2.0-or-later": "gmp libidn2 libunistring nettle",
     "MIT": "brotli c-ares cjson expat libffi libpsl libyaml nghttp2 utf8_range",
+    "MIT AND Unicode-DFS-2015": "utf8proc",
     "OLDAP-2.8": "openldap",
     "X11": "ncurses",
     "Zlib": "zlib",

@@ -72,10 +72,10 @@ base_sources = files(
 base_lib = static_library('base', base_sources,
   implicit_include_directories: false,
   include_directories: root_inc,
-  dependencies: [threads_dep, xxhash_dep, yaml_dep, json_dep,
+  dependencies: [threads_dep, xxhash_dep, yaml_dep, json_dep, utf8proc_dep,
                  dependency('libcrypto', version: '>=3.0', include_type: 'system')])
 base_dep = declare_dependency(link_with: base_lib, include_directories: root_inc,
-  dependencies: [threads_dep, xxhash_dep, yaml_dep, json_dep])
+  dependencies: [threads_dep, xxhash_dep, yaml_dep, json_dep, utf8proc_dep])
 
 # Only what reads users' files links this, so the client library has none of it.
 text_lib = static_library('text',

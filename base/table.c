@@ -1,6 +1,7 @@
 #include "base/table.h"
 
 #include <inttypes.h>
+#include <utf8proc.h>
 
 #include "base/assert.h"
 #include "base/tuple.h"
@@ -12,15 +13,18 @@
 
 /* Returns 0 for a character that a terminal may hide, combine, reorder or size as it likes. */
 static size_t columns_of(uint32_t code_point) {
-    static const uint32_t scripts[][3] = {
-        {0x20, 0x7e, 1},     {0xa1, 0xac, 1},     {0xae, 0x2af, 1},    /* Latin */
-        {0x386, 0x482, 1},   {0x48a, 0x52f, 1},   {0x1e00, 0x1eff, 1}, /* Greek, Cyrillic, Latin */
-        {0x3041, 0x3096, 2}, {0x30a1, 0x30ff, 2},                      /* kana */
-        {0x4e00, 0x9fff, 2}, {0xac00, 0xd7a3, 2},                      /* Han, Hangul */
-    };
-    for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++)
-        if (code_point >= scripts[i][0] && code_point <= scripts[i][1]) return scripts[i][2];
-    return 0;
+    if (code_point <= '~') return code_point >= ' ';
+    if (code_point <= 0xff) return code_point > 0xa0 && code_point != 0xad; /* no soft hyphen */
+    const utf8proc_property_t *its = utf8proc_get_property((utf8proc_int32_t)code_point);
+    const bool is_letter = its->category >= UTF8PROC_CATEGORY_LU &&
+                           its->category <= UTF8PROC_CATEGORY_LO &&
+                           its->bidi_class == UTF8PROC_BIDI_CLASS_L;
+    const bool is_wide_punctuation = its->category == UTF8PROC_CATEGORY_PO && its->charwidth == 2;
+    const bool stands_alone = its->boundclass == UTF8PROC_BOUNDCLASS_OTHER ||
+                              its->boundclass == UTF8PROC_BOUNDCLASS_LV ||
+                              its->boundclass == UTF8PROC_BOUNDCLASS_LVT;
+    return (is_letter || is_wide_punctuation) && stands_alone && !its->ignorable ? its->charwidth
+                                                                                 : 0;
 }
 
 /* Moves one character from `rest` to `out`, which may be NULL, and returns its width. */

@@ -1,7 +1,8 @@
 /* Tables and sentences for a terminal of 100 columns.
  *
- * Cells and sentences may hold any bytes. Printable ASCII and the letters of common scripts appear
- * as they are; every other byte appears as \xHH. The result does not depend on the locale. */
+ * Cells and sentences may hold any bytes. Printable Latin-1 and the letters of left-to-right
+ * scripts appear as they are; every other byte appears as \xHH. The result does not depend on the
+ * locale. */
 #ifndef FLOTILLA_BASE_TABLE_H
 #define FLOTILLA_BASE_TABLE_H
 

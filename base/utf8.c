@@ -1,27 +1,19 @@
 /* Single characters, for slice.h and printable.h. The log uses these functions, so they neither
  * allocate nor assert. */
+#include <utf8proc.h>
+
 #include "base/printable.h"
 
 size_t slice_decode_utf8(struct slice bytes, uint32_t *ret_code_point) {
-    static const uint32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000};
     if (bytes.len == 0) return 0;
-    uint8_t lead = bytes.data[0];
-    if (lead < 0x80) {
-        *ret_code_point = lead;
-        return 1;
-    }
-    size_t len = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
-    if (lead < 0xc2 || lead > 0xf4 || len > bytes.len) return 0;
-    uint32_t code_point = lead & (0x7fU >> len);
-    for (size_t i = 1; i < len; i++) {
-        uint8_t next = bytes.data[i];
-        if ((next & 0xc0) != 0x80) return 0;
-        code_point = code_point << 6 | (next & 0x3f);
-    }
-    bool surrogate = code_point >= 0xd800 && code_point <= 0xdfff;
-    if (code_point < smallest[len] || code_point > 0x10ffff || surrogate) return 0;
-    *ret_code_point = code_point;
-    return len;
+    utf8proc_int32_t code_point = bytes.data[0];
+    /* Most keys are ASCII, and need no call. */
+    const utf8proc_ssize_t len =
+        code_point < 0x80 ? 1
+                          : utf8proc_iterate(bytes.data, (utf8proc_ssize_t)bytes.len, &code_point);
+    if (len < 0) return 0;
+    *ret_code_point = (uint32_t)code_point;
+    return (size_t)len;
 }
 
 /* The joiners U+200C and U+200D are absent because Persian, Indic scripts and emoji need them. */

@@ -65,6 +65,7 @@ library_rules() {
 ^microhttpd\.h$ rpc
 ^gnutls/ rpc
 ^rocksdb/ storage tests
+^utf8proc\.h$ base layers/ledger/files
 ^xxhash\.h$ base
 ^yaml\.h$ base
 RULES

@@ -5,6 +5,7 @@
 
 #include "base/json.h"
 #include "base/prng.h"
+#include "base/table.h"
 
 #define ROUNDS 2000
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -107,4 +108,26 @@ Test(printable, json_keeps_its_meaning) {
         buf_done(&json);
         buf_done(&shown);
     }
+}
+
+/* Ids of ledgers are checked with this, so every release of the library must accept the same. */
+Test(printable, decodes_just_the_shortest_forms_of_scalar_values) {
+    static const char *const wrong[] = {
+        "\x80",      "\xc1\xbf",         "\xe0\x9f\xbf",     "\xed\xa0\x80",    "\xe2\x82",
+        "\xe2\x82z", "\xf0\x8f\xbf\xbf", "\xf4\x90\x80\x80", "\xf5\x80\x80\x80"};
+    uint32_t code_point = 0;
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
+        cr_expect_eq(slice_decode_utf8(slice_from_text(wrong[i]), &code_point), 0, "form %zu", i);
+    cr_expect(slice_decode_utf8(SLICE_LITERAL("\xef\xbf\xbf"), &code_point) == 3 &&
+              code_point == 0xffff);
+    cr_expect(slice_decode_utf8(SLICE_LITERAL("\xf4\x8f\xbf\xbf"), &code_point) == 4 &&
+              code_point == 0x10ffff);
+}
+
+Test(printable, a_table_shows_letters_but_nothing_that_combines_hides_or_reorders) {
+    struct buf shown = {0};
+    table_quote(SLICE_LITERAL("é£Яაカ・漢한|\u0301\u05d0\u1161\u3164\u00ad\U0001f600"), &shown);
+    cr_expect_str_eq(buf_text(&shown), "\"é£Яაカ・漢한|\\xcc\\x81\\xd7\\x90\\xe1\\x85\\xa1"
+                                       "\\xe3\\x85\\xa4\\xc2\\xad\\xf0\\x9f\\x98\\x80\"");
+    buf_done(&shown);
 }

@@ -1,6 +1,7 @@
 #include "layers/ledger/files/words.h"
 
 #include <ctype.h>
+#include <utf8proc.h>
 
 #include "layers/ledger/files/columns.h"
 #include "layers/ledger/files/scan.h"
@@ -28,22 +29,24 @@ bool import_words_include(struct slice text, const char *list) {
     return false;
 }
 
-/* The two bytes may be a capital in UTF-8. */
-static void fold_cyrillic(char *letter) {
-    static const char capitals[] = "АБВГДЕЁЖЗИЙКЛМНОПРСТУФХЦЧШЩЪЫЬЭЮЯЄІЇ";
-    static const char small[] = "абвгдеёжзийклмнопрстуфхцчшщъыьэюяєії";
-    if (letter[0] != capitals[0]) return;
-    const char *found = strstr(capitals, (const char[]){letter[0], letter[1], 0});
-    if (found) memcpy(letter, small + (found - capitals), 2);
+/* Makes the first character small in place, unless that changes its length. Returns its length. */
+static size_t make_small(char *text, size_t len) {
+    uint32_t code_point;
+    uint8_t small[4];
+    len = slice_decode_utf8(slice_make(text, len), &code_point);
+    if (len == 0) return 1;
+    if ((size_t)utf8proc_encode_char(utf8proc_tolower((utf8proc_int32_t)code_point), small) == len)
+        memcpy(text, small, len);
+    return len;
 }
 
 /* The simplified text in small letters, as a string in `room`. */
 static struct slice fold(struct slice text, char room[IMPORT_NAME_BYTES_MAX + 1]) {
     const struct slice simple = import_name_simplify(text, true, (uint8_t *)room);
-    for (size_t i = 0; i < simple.len; i++)
+    for (size_t i = 0; i < simple.len;) {
         if (room[i] >= 'A' && room[i] <= 'Z') room[i] += 'a' - 'A';
-    for (size_t i = 0; i + 1 < simple.len; i++)
-        fold_cyrillic(room + i);
+        i += (uint8_t)room[i] < 0x80 ? 1 : make_small(room + i, simple.len - i);
+    }
     room[simple.len] = 0;
     return simple;
 }
