@@ -53,9 +53,9 @@ void csv_record_done(struct csv_record *record);
 
 struct csv_header_search {
     /* Set by the owner; the rest begins as zeros. */
-    uint8_t delimiter;      /* 0: it is not known */
-    const char *candidates; /* the delimiters to try then, in this order */
-    bool keeps_delimiter;   /* "sep=" does not replace one that is known */
+    uint8_t delimiter;        /* 0: it is not known. "sep=" replaces it */
+    const char *candidates;   /* the delimiters to try then, in this order */
+    enum csv_quoting quoting; /* of the rows; a header's quotes enclose fields unless it is OFF */
     bool (*is_header)(void *ctx, const struct csv_record *record);
     void *ctx;
 

@@ -43,8 +43,9 @@ static bool split(struct slice line, uint8_t delimiter, struct csv_record *recor
 bool csv_header_search_take(struct csv_header_search *search, struct slice line,
                             struct csv_record *record) {
     const uint8_t declared = csv_declared_delimiter(line);
-    if (declared && !(search->delimiter && search->keeps_delimiter)) search->delimiter = declared;
+    if (declared) search->delimiter = declared;
     search->taken_lines++;
+    record->quoting = search->quoting == CSV_QUOTING_OFF ? CSV_QUOTING_OFF : CSV_QUOTING_ON;
     const char known[] = {(char)search->delimiter, 0};
     for (const char *next = known[0] ? known : search->candidates; *next; next++)
         if (split(line, (uint8_t)*next, record) && search->is_header(search->ctx, record))

@@ -14,21 +14,14 @@ static bool is_header(void *ctx, const struct csv_record *record) {
 static struct csv_header_search search_of(struct csv_options *options) {
     return (struct csv_header_search){.delimiter = options->delimiter,
                                       .candidates = CSV_USUAL_DELIMITERS,
+                                      .quoting = options->quoting,
                                       .is_header = is_header,
                                       .ctx = options};
-}
-
-/* An empty record for a line above the rows, where quotes are no reason to stop. */
-static struct csv_record record_of_layout(const struct csv_options *options) {
-    const bool is_off = options->quoting == CSV_QUOTING_OFF;
-    return (struct csv_record){.padded = true,
-                               .quoting = is_off ? CSV_QUOTING_OFF : CSV_QUOTING_ON};
 }
 
 /* Whether the line is a header with some delimiter. `header` then holds it; free it in any case. */
 static bool find_header(struct csv_options options, struct slice line, struct csv_record *header) {
     struct csv_header_search search = search_of(&options);
-    *header = record_of_layout(&options);
     return csv_header_search_take(&search, line, header);
 }
 
@@ -62,7 +55,7 @@ static bool is_number(struct slice text) {
 static bool could_be_row(const struct csv_options *options, const struct csv_record *header,
                          struct slice line) {
     const bool has_names = options->names.key || options->names.value || options->names.whole;
-    struct csv_record record = record_of_layout(options);
+    struct csv_record record = {.padded = true, .quoting = header->quoting};
     struct buf ignored = {0};
     bool could = false;
     for (const char *next = CSV_USUAL_DELIMITERS; *next && !could; next++) {
@@ -85,7 +78,6 @@ static uint32_t find_header_line(struct csv_options *options, struct slice start
                                  struct csv_record *header) {
     struct csv_header_search search = search_of(options);
     bool in_quotes = false, is_found = false;
-    *header = record_of_layout(options);
     while (!is_found && !csv_header_search_is_over(&search)) {
         const struct slice line = line_take_whole(&start);
         if (line.len == 0 || line_without_mark(line).len < line.len) break;
@@ -217,7 +209,7 @@ static enum status check_key_is_named(const struct csv_names *names, struct buf 
 
 /* NOT_FOUND: the line is no header. */
 static enum status take_header(struct csv_table *table, struct slice line, struct buf *error) {
-    struct csv_record header;
+    struct csv_record header = {0};
     const bool has_title = table->stage == CSV_BELOW_TITLE;
     enum status status = STATUS_NOT_FOUND;
     if (find_header(table->options, line, &header))

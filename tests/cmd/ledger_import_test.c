@@ -217,6 +217,8 @@ Test(ledger_import, finds_the_rows_between_titles_and_totals) {
     reads("Bank;4711\r\n\r\n To ;Amount (EUR);DATE;Time;From;\r\nb;5,0;1.2.24;9:00;a;\r\n"
           "Total;5,0\r\nPrinted on 3.2.24",
           "4 1.2.24 9:00 a b 5,0|5|6|");
+    reads_bytes((struct import_reader_options){.delimiter = ';'},
+                SLICE_LITERAL("sep=,\n" HEADER ROW), "3" FIELDS);
     reads(HEADER ROW HEADER ROW, "2" FIELDS "3|4" FIELDS);
     reads_bytes((struct import_reader_options){.columns = "date,from,to,amount"},
                 SLICE_LITERAL("Since 2024\n" ROW), "1|2" FIELDS);

@@ -220,7 +220,7 @@ static enum status find_table(struct import_reader *reader, struct slice line, s
     struct candidate best = {.reader = reader};
     struct csv_header_search search = {.delimiter = reader->options.delimiter,
                                        .candidates = CSV_DELIMITERS,
-                                       .keeps_delimiter = true,
+                                       .quoting = reader->options.quoting,
                                        .is_header = is_header,
                                        .ctx = &best};
     enum status status = STATUS_OK;
@@ -228,7 +228,6 @@ static enum status find_table(struct import_reader *reader, struct slice line, s
         add_name(reader, slice_next_item(&rest));
     if (columns && !find_columns(reader, error)) return STATUS_INVALID;
     struct csv_record *record = &reader->record;
-    if (reader->options.quoting == CSV_QUOTING_OFF) record->quoting = CSV_QUOTING_OFF;
     while (status == STATUS_OK && !csv_header_search_take(&search, line, record))
         status = csv_header_search_is_over(&search) ? STATUS_NOT_FOUND
                                                     : next_filled_line(reader, error, &line);
