@@ -5,6 +5,7 @@ router_sources = files(
   'pager.c',
   'record_gc.c',
   'reply_text.c',
+  'open_rows.c',
   'router.c',
   'span_check.c',
   'span_delete.c',

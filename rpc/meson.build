@@ -186,8 +186,7 @@ rpc_proto_inc = include_directories('proto')
 # Without the core itself: the programs and libflotilla.so link different ones.
 rpc_private = [grpc_core_dep.partial_dependency(compile_args: true, includes: true),
                protobuf_c_dep, openssl_dep, argon2_dep]
-rpc_uses = [base_dep, storage_dep, raft_dep, txn_dep, router_dep, leases_dep, ledger_dep,
-            placement_dep]
+rpc_uses = [base_dep, storage_dep, raft_dep, txn_dep, router_dep, leases_dep, placement_dep]
 
 # Generated code is not held to our warnings.
 rpc_proto_lib = static_library('rpc_proto', rpc_generated, c_args: ['-w'],

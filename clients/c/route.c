@@ -63,7 +63,8 @@ static void submit(void *ctx, const struct router_request *request, router_done_
     if (route->own && request->hold_ends)
         lease_end_holds(&env, request, done, done_ctx);
     else if (route->own)
-        ledger_catalog_submit(env.router, request, now_us(route), done, done_ctx);
+        router_open_rows_submit(&ledger_catalog_rows, env.router, request, now_us(route), done,
+                                done_ctx);
     else
         kv_leaders_submit(route->leaders, route->routers, request, done, done_ctx);
     want_turn(route);

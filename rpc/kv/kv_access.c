@@ -1,6 +1,5 @@
 #include "base/assert.h"
 #include "base/memory.h"
-#include "layers/ledger/rows/catalog_requests.h"
 #include "range/audit_rules.h"
 #include "range/permissions.h"
 #include "rpc/kv/kv_messages.h"
@@ -277,11 +276,10 @@ enum router_code kv_access_check_write(const struct kv_caller *caller,
     return admit(caller, &(struct router_request){.op = ROUTER_WRITE, .command = command}, error);
 }
 
-/* Nodes check no permission on a ledger's catalog entry. */
-static enum router_code admit_to_catalog(const struct kv_caller *caller,
-                                         const struct router_request *request, struct buf *error) {
+static enum router_code admit_stand_in(const struct kv_caller *caller,
+                                       const struct router_request *request, struct buf *error) {
     struct arena arena = {0};
-    const struct router_request stand_in = ledger_catalog_as_markers(&arena, request);
+    const struct router_request stand_in = caller->backend->open_rows->stand_in(&arena, request);
     const enum router_code code = admit(caller, &stand_in, error);
     arena_done(&arena);
     return code;
@@ -290,8 +288,8 @@ static enum router_code admit_to_catalog(const struct kv_caller *caller,
 void kv_access_submit(const struct kv_caller *caller, const struct router_request *request,
                       router_done_fn *done, void *ctx) {
     struct buf text = {0};
-    enum router_code code = ledger_catalog_is_requested(request)
-                                ? admit_to_catalog(caller, request, &text)
+    enum router_code code = router_open_rows_admit(caller->backend->open_rows, request)
+                                ? admit_stand_in(caller, request, &text)
                                 : admit(caller, request, &text);
     if (code != ROUTER_OK) {
         done(ctx, &(struct router_reply){.code = code, .text = slice_from_buf(&text)});

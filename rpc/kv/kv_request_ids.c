@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "layers/ledger/rows/catalog_requests.h"
 #include "leases/write.h"
 #include "rpc/kv/service_internal.h"
 #include "rpc/security/tls/tls.h"
@@ -41,7 +40,8 @@ static void submit(const struct kv_backend *backend, const struct router_request
         lease_end_holds(&env, request, done, ctx);
         return;
     }
-    ledger_catalog_submit(backend->router, request, rpc_loop_now_us(backend->loop), done, ctx);
+    router_open_rows_submit(backend->open_rows, backend->router, request,
+                            rpc_loop_now_us(backend->loop), done, ctx);
 }
 
 /* A user's status probe. An anchor that equals the id may be a transaction's, which has moved with

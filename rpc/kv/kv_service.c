@@ -643,6 +643,7 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
                                   struct router *router, const struct kv_layer *layer) {
     struct kv_service *service = MEMORY_NEW(struct kv_service);
     service->backend = (struct kv_backend){loop, server, router, lease_recent_holds_new()};
+    if (layer) service->backend.open_rows = layer->open_rows;
     service->ready = true;
     service->hook.end_of_turn = end_of_turn;
     list_init(&service->pipes);
@@ -669,7 +670,7 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
                                        .serve = chain_methods[i].serve};
         rpc_server_add(server, &chain->method, 1, chain);
     }
-    service->transactions = txn_service_new(loop, server, router);
+    service->transactions = txn_service_new(&service->backend);
     service->leases = lease_service_new(&service->backend, &service->ready);
     service->locks = lock_service_new(&service->backend, &service->ready);
     service->statements = statement_service_new(&service->backend, &service->ready);

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 struct kv_backend;
+struct router_open_rows;
 
 struct kv_layer {
     /* Adds the layer's methods to the backend's server, and returns their state. It borrows both
@@ -17,6 +18,7 @@ struct kv_layer {
     /* The paths of its unary methods that a pipe takes, comma-separated. Their answers must be
      * small. Clients follow this list. */
     const char *piped_methods;
+    const struct router_open_rows *open_rows; /* NULL: none */
 };
 
 #endif

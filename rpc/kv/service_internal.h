@@ -5,6 +5,7 @@
 
 #include "leases/leases.h"
 #include "router/interactive/interactive.h"
+#include "router/open_rows.h"
 #include "router/router.h"
 #include "router/watch.h"
 #include "rpc/grpc/server/server.h"
@@ -16,7 +17,8 @@ struct kv_backend {
     struct rpc_loop *loop;
     struct rpc_server *server;
     struct router *router;
-    struct lease_recent_holds *recent_holds; /* NULL: it serves no holds */
+    struct lease_recent_holds *recent_holds;  /* NULL: it serves no holds */
+    const struct router_open_rows *open_rows; /* NULL: none */
 };
 
 /* Valid until the call is answered, or the stream's on_close has returned. */
@@ -145,8 +147,7 @@ void kv_serve_look_up(const struct kv_backend *backend, struct rpc_call *call, s
 
 struct txn_service;
 
-struct txn_service *txn_service_new(struct rpc_loop *loop, struct rpc_server *server,
-                                    struct router *router);
+struct txn_service *txn_service_new(const struct kv_backend *backend);
 struct txn_sessions *txn_service_sessions(struct txn_service *service); /* also for pipes */
 void txn_service_set_ready(struct txn_service *service, bool ready);
 void txn_service_free(struct txn_service *service);

@@ -72,7 +72,8 @@ static uint64_t now_us(void *ctx) {
 static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
                    void *done_ctx) {
     const struct backup_restoring *state = ctx;
-    ledger_catalog_submit(state->config.router, request, state->now_us, done, done_ctx);
+    router_open_rows_submit(&ledger_catalog_rows, state->config.router, request, state->now_us,
+                            done, done_ctx);
 }
 
 static struct ledger_copier *copier_new(struct backup_ledgers *ledgers) {

@@ -12,14 +12,10 @@ static bool is_entry(struct arena *scratch, struct slice key) {
 }
 
 static bool gets_entries(struct arena *scratch, const struct router_request *get) {
-    bool names_one = false;
     if (get->claim || get->record_id.len > 0) return false;
-    for (uint32_t i = 0; i < get->key_count; i++) {
-        if (!txn_key_is_reserved(get->keys[i])) continue;
-        if (!is_entry(scratch, get->keys[i])) return false;
-        names_one = true;
-    }
-    return names_one;
+    for (uint32_t i = 0; i < get->key_count; i++)
+        if (txn_key_is_reserved(get->keys[i]) && !is_entry(scratch, get->keys[i])) return false;
+    return true;
 }
 
 static bool puts_entry(struct arena *scratch, const struct txn_op *op) {
@@ -29,7 +25,7 @@ static bool puts_entry(struct arena *scratch, const struct txn_op *op) {
 }
 
 static bool writes_entries(struct arena *scratch, const struct txn_command *command) {
-    if (command->reserved || !txn_command_names_reserved(command)) return false;
+    if (command->reserved) return false;
     for (uint32_t i = 0; i < command->guard_count; i++) {
         const struct txn_guard *guard = &command->guards[i];
         if (txn_key_is_reserved(guard->end)) return false;
@@ -42,14 +38,12 @@ static bool writes_entries(struct arena *scratch, const struct txn_command *comm
     return true;
 }
 
-bool ledger_catalog_is_requested(const struct router_request *request) {
+static bool admits(const struct router_request *request) {
     struct arena scratch = {.block_bytes = SCRATCH_BYTES};
-    bool is_requested = false;
-    if (request->once || request->hold_ends) return false;
-    if (request->op == ROUTER_GET) is_requested = gets_entries(&scratch, request);
-    if (request->op == ROUTER_WRITE) is_requested = writes_entries(&scratch, request->command);
+    const bool is_admitted = request->op == ROUTER_GET ? gets_entries(&scratch, request)
+                                                       : writes_entries(&scratch, request->command);
     arena_done(&scratch);
-    return is_requested;
+    return is_admitted;
 }
 
 static struct slice marker_for(struct arena *arena, struct slice key) {
@@ -74,8 +68,7 @@ static const struct txn_command *command_as_markers(struct arena *arena,
     return command;
 }
 
-struct router_request ledger_catalog_as_markers(struct arena *arena,
-                                                const struct router_request *request) {
+static struct router_request as_markers(struct arena *arena, const struct router_request *request) {
     struct router_request stand_in = *request;
     if (request->op == ROUTER_WRITE) {
         stand_in.command = command_as_markers(arena, request->command);
@@ -88,16 +81,4 @@ struct router_request ledger_catalog_as_markers(struct arena *arena,
     return stand_in;
 }
 
-void ledger_catalog_submit(struct router *router, const struct router_request *request,
-                           uint64_t now_us, router_done_fn *done, void *ctx) {
-    const uint32_t version = router_cluster_version(router);
-    if (!ledger_catalog_is_requested(request))
-        router_submit_narrowed(router, request, now_us, done, ctx);
-    else if (request->op == ROUTER_GET || ledger_catalog_is_on(version))
-        router_submit(router, request, now_us, done, ctx);
-    else
-        done(ctx,
-             &(struct router_reply){
-                 .code = version == CLUSTER_VERSION_UNKNOWN ? ROUTER_UNAVAILABLE : ROUTER_INVALID,
-                 .text = SLICE_LITERAL("catalog entries need cluster version 10")});
-}
+const struct router_open_rows ledger_catalog_rows = {.admits = admits, .stand_in = as_markers};

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "base/resources/account.h"
+#include "layers/ledger/rows/catalog_requests.h"
 #include "layers/ledger/rpc/message_limits.h"
 #include "layers/ledger/rpc/serving.h"
 #include "rpc/grpc/server/timing.h"
@@ -264,4 +265,5 @@ const struct kv_layer ledger_layer = {
     .service_new = service_new,
     .service_free = service_free,
     .piped_methods = LEDGER_METHOD("Transfer") "," LEDGER_METHOD("VoidTransfer"),
+    .open_rows = &ledger_catalog_rows,
 };

@@ -171,11 +171,11 @@ static void on_status(void *ctx, struct rpc_call *call, struct slice bytes) {
 
 /* ---- the service ---- */
 
-struct txn_service *txn_service_new(struct rpc_loop *loop, struct rpc_server *server,
-                                    struct router *router) {
+struct txn_service *txn_service_new(const struct kv_backend *backend) {
     struct txn_service *service = MEMORY_NEW(struct txn_service);
     *service = (struct txn_service){
-        .sessions.backend = {loop, server, router},
+        .sessions.backend = {backend->loop, backend->server, backend->router,
+                             .open_rows = backend->open_rows},
         .ready = true,
         .methods = {{RPC_METHOD(KV_METHOD("Transact"), RPC_ROLE_USER), .open = on_open,
                      .stream = {.place = ACCOUNT_TRANSACTION,
@@ -183,7 +183,7 @@ struct txn_service *txn_service_new(struct rpc_loop *loop, struct rpc_server *se
                                 .queue_bytes_max = QUEUE_BYTES_MAX}},
                     {RPC_METHOD(KV_METHOD("Status"), RPC_ROLE_USER), .unary = on_status,
                      .kind = RPC_KIND_READ}}};
-    rpc_server_add(server, service->methods, 2, service);
+    rpc_server_add(backend->server, service->methods, 2, service);
     return service;
 }
 

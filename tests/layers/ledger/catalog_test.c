@@ -101,11 +101,14 @@ Test(ledger_catalog, a_client_names_no_other_reserved_row) {
     const struct slice other = txn_reserved_key(&arena, SLICE_LITERAL("tl12345678"));
     struct slice keys[] = {ledger_catalog_key(&arena, LEDGER), SLICE_LITERAL("plain"), other};
     struct router_request get = {.op = ROUTER_GET, .key_count = 2, .keys = keys};
-    cr_assert(ledger_catalog_is_requested(&get));
-    cr_assert(slice_equal(ledger_catalog_as_markers(&arena, &get).keys[0],
+    cr_assert(router_open_rows_admit(&ledger_catalog_rows, &get));
+    cr_assert(slice_equal(ledger_catalog_rows.stand_in(&arena, &get).keys[0],
                           ledger_prefix(&arena, LEDGER)));
+    cr_assert_not(router_open_rows_admit(NULL, &get));
+    const struct router_request plain = {.op = ROUTER_GET, .key_count = 1, .keys = &keys[1]};
+    cr_assert_not(router_open_rows_admit(&ledger_catalog_rows, &plain));
     get.key_count = 3;
-    cr_assert_not(ledger_catalog_is_requested(&get));
+    cr_assert_not(router_open_rows_admit(&ledger_catalog_rows, &get));
 
     struct txn_guard guard = ledger_catalog_guard(&arena, LEDGER, &entry);
     const struct txn_op put = ledger_catalog_put(&arena, LEDGER, &entry);
@@ -113,8 +116,8 @@ Test(ledger_catalog, a_client_names_no_other_reserved_row) {
     const struct txn_command command = {
         .guard_count = 1, .guards = &guard, .op_count = 1, .ops = &op};
     const struct router_request write = {.op = ROUTER_WRITE, .command = &command};
-    cr_assert(ledger_catalog_is_requested(&write));
-    cr_assert(slice_equal(ledger_catalog_as_markers(&arena, &write).command->ops->key,
+    cr_assert(router_open_rows_admit(&ledger_catalog_rows, &write));
+    cr_assert(slice_equal(ledger_catalog_rows.stand_in(&arena, &write).command->ops->key,
                           ledger_prefix(&arena, LEDGER)));
     const struct txn_op refused[] = {{TXN_OP_DELETE, .key = put.key},
                                      {TXN_OP_PUT, .key = put.key, .value = LEDGER},
@@ -122,9 +125,9 @@ Test(ledger_catalog, a_client_names_no_other_reserved_row) {
                                      {TXN_OP_PUT, .key = other, .value = put.value}};
     for (size_t i = 0; i < sizeof(refused) / sizeof(*refused); i++) {
         op = refused[i];
-        cr_assert_not(ledger_catalog_is_requested(&write), "%zu", i);
+        cr_assert_not(router_open_rows_admit(&ledger_catalog_rows, &write), "%zu", i);
     }
     op = put;
     guard.key = other;
-    cr_assert_not(ledger_catalog_is_requested(&write));
+    cr_assert_not(router_open_rows_admit(&ledger_catalog_rows, &write));
 }

@@ -126,7 +126,8 @@ static uint64_t now_us(void *ctx) {
 
 static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
                    void *done_ctx) {
-    ledger_catalog_submit(state.router, request, solo.now_us, done, done_ctx);
+    router_open_rows_submit(&ledger_catalog_rows, state.router, request, solo.now_us, done,
+                            done_ctx);
 }
 
 static void submit_for_expirer(void *ctx, const struct router_request *request,

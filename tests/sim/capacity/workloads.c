@@ -70,7 +70,8 @@ static void submit(void *ctx, const struct router_request *request, router_done_
                    void *done_ctx) {
     struct router *router = ((const struct capacity_server *)ctx)->machine->router;
     if (router)
-        ledger_catalog_submit(router, request, server_now_us(ctx), done, done_ctx);
+        router_open_rows_submit(&ledger_catalog_rows, router, request, server_now_us(ctx), done,
+                                done_ctx);
     else
         done(done_ctx, &(struct router_reply){.code = ROUTER_UNAVAILABLE});
 }

@@ -28,7 +28,8 @@ static void port_submit(void *ctx, const struct router_request *request, router_
     }
     /* Here a new router takes its version from nodes, which may just have started too. */
     router_set_cluster_version(router->router, CLUSTER_VERSION_NEWEST);
-    ledger_catalog_submit(router->router, request, port_now_us(ctx), done, done_ctx);
+    router_open_rows_submit(&ledger_catalog_rows, router->router, request, port_now_us(ctx), done,
+                            done_ctx);
 }
 
 struct router_port books_port(struct sim_router *router) {
