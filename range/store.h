@@ -263,11 +263,18 @@ static inline bool range_store_has(const struct range_store *store, enum feature
     return feature_is_on(feature, range_store_version(store));
 }
 /* The cluster's settings, as placement lists them. For one that the list lacks, the store's config
- * counts, or else the default. Always from the same thread, and before the version and the restore
- * phase of the same answer. The store forgets nothing until it has a version, so after a start it
- * never forgets by a flag that the cluster overrides. */
+ * counts, or else the default. Always from the same thread, and before the restore phase of the
+ * same answer. */
 void range_store_set_settings(struct range_store *store, struct slice list);
 struct cluster_settings range_store_settings(const struct range_store *store);
+/* The store has been given all of an answer of placement since its start. Until then its settings
+ * are only the node's flags, and its phase reads as an open primary's, so whatever forgets, splits
+ * or ends something by them waits. The cluster version may be known earlier. */
+void range_store_set_informed(struct range_store *store);
+bool range_store_is_informed(const struct range_store *store);
+/* For a request that needs it. UNAVAILABLE appends a sentence to `error`. */
+enum status range_store_check_informed(const struct range_store *store,
+                                       struct buf *error) MUST_CHECK;
 /* Users' requests are checked against it from now on. It takes a reference of its own. Before the
  * first one, all users but root are answered UNAVAILABLE. */
 void range_store_set_policy(struct range_store *store, struct access_policy *policy);

@@ -76,7 +76,7 @@ void range_compare_begin_due(struct range_worker *worker) {
         comparing->next_us = worker->now_us + 1000 * eighth_at_most(worker, START_DELAY_MS_MAX);
     struct heap_node *first = heap_min(&comparing->due);
     if (!first || worker->now_us < comparing->next_us || worker->draining ||
-        !range_store_has(worker->store, FEATURE_COMPARISONS))
+        !range_store_is_informed(worker->store))
         return;
     uint64_t now_ms = range_compare_now_ms(worker);
     if (now_ms == 0 || now_ms < first->key) return;

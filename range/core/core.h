@@ -68,6 +68,7 @@ struct range_store {
     const struct clock *clock;
     _Atomic size_t claim_bytes;         /* of the locks for update of all its ranges */
     _Atomic uint32_t version;           /* that every node of the cluster knows */
+    _Atomic bool is_informed;           /* placement has given it the settings and the phase */
     _Atomic bool visit_waits;           /* one worker waits for another (neighbour.c) */
     _Atomic uint64_t history_held;      /* no safe point passes it; UINT64_MAX: nobody holds it */
     _Atomic uint64_t phase;             /* its number, and the role in the top two bits */

@@ -26,6 +26,21 @@ struct cluster_settings range_store_settings(const struct range_store *store) {
     return (struct cluster_settings){SETTINGS(LOAD)};
 }
 
+void range_store_set_informed(struct range_store *store) {
+    atomic_store(&store->is_informed, true);
+}
+
+bool range_store_is_informed(const struct range_store *store) {
+    return atomic_load(&store->is_informed);
+}
+
+enum status range_store_check_informed(const struct range_store *store, struct buf *error) {
+    if (range_store_is_informed(store)) return STATUS_OK;
+    buf_printf(error, "the cluster's settings are not known yet, because placement has not "
+                      "answered; this attempt changed nothing, so try again");
+    return STATUS_UNAVAILABLE;
+}
+
 void range_store_set_phase(struct range_store *store, struct cluster_phase phase) {
     const uint64_t role = phase.role <= CLUSTER_DEMOTED ? phase.role : CLUSTER_DEMOTED;
     if (phase.moment_ts > atomic_load(&store->moment_ts))

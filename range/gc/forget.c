@@ -337,8 +337,7 @@ void range_forget_tick(struct range_worker *worker) {
         worker->now_us >= forgetting->unsynced_since_us + SYNC_PATIENCE_US)
         range_worker_require_sync(worker);            /* nothing else has come that is */
     if (range_store_restoring(worker->store)) return; /* rows with old versions are coming in */
-    if (range_store_version(worker->store) == CLUSTER_VERSION_UNKNOWN)
-        return; /* and the settings */
+    if (!range_store_is_informed(worker->store)) return;
     follow_retention(worker);
     look_after_some(worker);
     range_expiry_tick(worker);

@@ -15,9 +15,9 @@
 #include "range/requests/requests.h"
 
 bool range_read_follower_may_ask(const struct range_replica *replica) {
-    /* A leader of an older program takes the question for a breach of protocol. */
-    return range_store_has(replica->worker->store, FEATURE_FOLLOWER_READS) &&
-           replica->life == RANGE_ACTIVE && raft_leader(replica->raft) != RAFT_NO_REPLICA;
+    /* The cluster may be a standby, which serves only snapshots. */
+    return range_store_is_informed(replica->worker->store) && replica->life == RANGE_ACTIVE &&
+           raft_leader(replica->raft) != RAFT_NO_REPLICA;
 }
 
 /* Under a lease the leader answers alone, as it does for its own reads. A quiet one leaves the

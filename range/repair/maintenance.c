@@ -96,9 +96,7 @@ enum status range_store_maintain(struct range_store *store, struct slice bytes, 
         return STATUS_CORRUPTION;
     }
     if (request.kind != RANGE_MAINTAIN_REPLICAS) {
-        enum feature feature =
-            range_maintenance_erases(request.kind) ? FEATURE_ERASURES : FEATURE_MAINTENANCE;
-        enum status status = feature_check(feature, range_store_version(store), reply);
+        enum status status = range_store_check_informed(store, reply);
         if (status != STATUS_OK) return status;
     }
     switch (request.kind) {

@@ -108,7 +108,7 @@ void range_size_look(struct range_replica *replica) {
     uint64_t split_bytes = range_size_limit(replica);
     uint64_t quarter = size->measure.bytes / 4;
     bool measured = size->knowledge == RANGE_SIZE_MEASURED;
-    bool knows_settings = range_store_version(replica->worker->store) != CLUSTER_VERSION_UNKNOWN;
+    bool knows_settings = range_store_is_informed(replica->worker->store);
     bool outgrown = range_size_may_split(replica) && knows_settings && split_bytes > 0 &&
                     estimate(size) >= next_bound(size, split_bytes);
     sum_up(replica, estimate(size));

@@ -136,8 +136,8 @@ enum status range_merge_propose(struct range_replica *replica, struct slice key,
                    range_replica_id(replica), log_key(key));
         return STATUS_INVALID;
     }
-    enum status status = feature_check(FEATURE_SPLITS, range_store_version(worker->store), text);
-    if (status != STATUS_OK) return status == STATUS_UNSUPPORTED ? STATUS_INVALID : status;
+    enum status status = range_store_check_informed(worker->store, text);
+    if (status != STATUS_OK) return status;
     if (!range_replica_may_propose(replica) || range_merge_binds(replica)) return STATUS_BUSY;
     uint64_t right_id = range_spans_begin_at(worker->store->spans, key);
     if (right_id == 0) { /* not for good: its snapshot may be on the way */

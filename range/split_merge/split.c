@@ -41,6 +41,8 @@ bool range_split_lies_inside(const struct range_descriptor *descriptor, struct s
 
 enum status range_split_propose(struct range_replica *replica, struct slice key, struct buf *text,
                                 struct raft_log_id *ret_id) {
+    enum status status = range_store_check_informed(replica->worker->store, text);
+    if (status != STATUS_OK) return status;
     const struct range_descriptor *descriptor = &replica->descriptor;
     /* Users choose it: by a command, or as the bound of a scan that is sampled as load. */
     if (!range_may_begin_at(replica->worker->store, key)) {
@@ -56,10 +58,8 @@ enum status range_split_propose(struct range_replica *replica, struct slice key,
             buf_printf(text, " and before its end %s", log_key(slice_from_buf(&descriptor->end)));
         return STATUS_INVALID;
     }
-    enum status status = range_split_check_journals(replica, key, text);
+    status = range_split_check_journals(replica, key, text);
     if (status != STATUS_OK) return status;
-    if (feature_check(FEATURE_SPLITS, range_store_version(replica->worker->store), text))
-        return STATUS_UNAVAILABLE;
     uint64_t right_id;
     if (!range_replica_may_propose(replica) || descriptor->joint || range_merge_binds(replica))
         return STATUS_BUSY;

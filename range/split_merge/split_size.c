@@ -80,9 +80,8 @@ static bool is_kept_whole(const struct range_replica *replica) {
 
 void range_split_when_large(struct range_replica *replica) {
     const struct range_worker *worker = replica->worker;
+    if (!range_store_is_informed(worker->store)) return;
     const struct range_measure *measure = range_size_measure(replica);
-    /* Read before the sizes: after a start, those are right only once the version is known. */
-    const bool has_splits = range_store_has(worker->store, FEATURE_SPLITS);
     const char *reason = NULL;
     const struct range_cut *cut =
         range_size_may_split(replica) && measure ? choose_cut(replica, measure, &reason) : NULL;
@@ -90,8 +89,7 @@ void range_split_when_large(struct range_replica *replica) {
     replica->figures.whole_despite_size = is_kept_whole(replica);
     range_cohesion_look(replica);
     if (reason) warn(replica, reason);
-    if (!cut || worker->now_us < replica->splits->retry_us || !range_replica_may_propose(replica) ||
-        !has_splits)
+    if (!cut || worker->now_us < replica->splits->retry_us || !range_replica_may_propose(replica))
         return;
     struct buf text = {0};
     struct raft_log_id id;

@@ -526,6 +526,7 @@ static void follow_answer(struct placement_client *client,
     follow_role_copy(client, response);
     follow_verdict(heartbeats->node.store, response);
     range_store_set_version(heartbeats->node.store, response->range_version);
+    range_store_set_informed(heartbeats->node.store);
     follow_addresses(client, response); /* the version says which of them are dialled */
     client->distances.understood = feature_is_on(FEATURE_DISTANCE_REPORTS, response->range_version);
     if (response->all_current) range_store_all_current(heartbeats->node.store);

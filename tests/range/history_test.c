@@ -222,17 +222,17 @@ Test(range_history, a_range_rests_when_all_is_old_and_wakes_with_a_deletion) {
     cr_assert_eq(solo.worker->oracle.asked, asked);
 }
 
-Test(range_history, a_lock_a_reader_and_an_old_version_hold_the_safe_point) {
+Test(range_history, a_lock_a_reader_and_unheard_settings_hold_the_safe_point) {
     start_with_retention();
     solo_write(solo_put("h", "1"));
     solo_run_us(2 * STEP_US);
     uint64_t held = solo_write(solo_put("h", "2"));
     solo_run_us(2 * STEP_US);
     uint64_t locked = solo_write(solo_lock("i"));
-    atomic_store(&solo.store->version, CLUSTER_VERSION_FIRST);
+    solo.store->is_informed = false;
     solo_run_us(2 * SOLO_SECOND_US);
     cr_assert_eq(state()->safe_point, 0);
-    range_store_set_version(solo.store, 2);
+    range_store_set_informed(solo.store);
     range_store_hold_history(solo.store, held);
     solo_run_us(SOLO_SECOND_US);
     cr_assert_eq(state()->safe_point, held);
@@ -254,7 +254,7 @@ static void hear_retention(const char *value) {
     struct buf list = {0};
     if (value) settings_list_add(&list, SLICE_LITERAL("retention"), slice_from_text(value));
     range_store_set_settings(solo.store, slice_from_buf(&list));
-    range_store_set_version(solo.store, CLUSTER_VERSION_NEWEST);
+    range_store_set_informed(solo.store);
     buf_done(&list);
 }
 
@@ -265,7 +265,7 @@ Test(range_history, the_setting_overrides_the_flag_until_it_is_taken_away) {
     for (size_t i = 0; i < 2; i++) {
         solo_write(solo_put("h", "1"));
         uint64_t written_ts = solo_replica(SOLO_MIDDLE)->applied.last_commit_ts;
-        solo.store->version = CLUSTER_VERSION_UNKNOWN;
+        solo.store->is_informed = false;
         solo_run_us(3 * RETENTION_US);
         hear_retention(longer[i]);
         solo_run_us(3 * RETENTION_US);

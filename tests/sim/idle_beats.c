@@ -127,6 +127,7 @@ static void start_node(struct cluster *cluster, uint64_t id) {
         fatal("%s", buf_text(&error));
     buf_done(&error);
     range_store_set_version(node->store, CLUSTER_VERSION_NEWEST);
+    range_store_set_informed(node->store);
 }
 
 /* The nodes stand in a ring. A range's followers lie at most peers / 2 places behind its leader. */

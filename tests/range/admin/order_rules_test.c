@@ -128,7 +128,7 @@ Test(range_order_rules, what_is_hindered_without_a_break_is_refused_in_the_end) 
     while (range_ids_take(solo.store, &id)) {
     }
     for (int phase = 0; phase < 4; phase++) { /* hindered, only busy for two, hindered again */
-        solo.store->version = phase % 3 == 0 ? CLUSTER_VERSION_FIRST : CLUSTER_VERSION_NEWEST;
+        solo.store->is_informed = phase % 3 != 0;
         solo.now_us += SLOW_LOOK_US;
         order(split);
         script_jump(PATIENCE_US - SLOW_LOOK_US);

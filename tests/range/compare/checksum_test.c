@@ -10,11 +10,10 @@
 static struct cluster *cluster;
 static uint64_t checked_range = 1;
 
-static void start(uint64_t retention_ms, uint32_t version) {
+static void start(uint64_t retention_ms) {
     struct cluster_config config = cluster_config_default(1);
     log_set_level(LOG_NONE);
     config.retention_ms = retention_ms;
-    config.version = version;
     cluster = cluster_new(&config);
 }
 
@@ -68,7 +67,7 @@ static void plant(uint64_t node, const char *name, struct slice value) {
 
 Test(range_checksum, finds_one_byte_behind_several_portions) {
     static uint8_t large[1u << 20];
-    start(0, CLUSTER_VERSION_NEWEST);
+    start(0);
     add(1);
     for (uint64_t node = 1; node <= 3; node++) {
         plant(node, "b", slice_make(large, sizeof(large)));
@@ -98,7 +97,7 @@ static void plant_row(uint64_t node, enum storage_family family, struct slice us
 }
 
 Test(range_checksum, finds_another_key_or_value_in_every_family) {
-    start(0, CLUSTER_VERSION_NEWEST);
+    start(0);
     add(1);
     for (enum storage_family family = STORAGE_DATA; family <= STORAGE_META; family++) {
         for (uint64_t node = 1; node <= 3; node++) {
@@ -133,7 +132,7 @@ Test(range_checksum, rows_of_the_neighbours_are_no_difference) {
 
 /* It gets the entry together with the writes before and behind it. */
 Test(range_checksum, a_replica_that_catches_up_hashes_the_same_moment) {
-    start(0, CLUSTER_VERSION_NEWEST);
+    start(0);
     add(1);
     uint64_t leader = cluster_leader(cluster, 1), late = leader % 3 + 1;
     cluster_isolate(cluster, late, true);
@@ -146,7 +145,7 @@ Test(range_checksum, a_replica_that_catches_up_hashes_the_same_moment) {
 }
 
 Test(range_checksum, what_one_replica_has_compacted_is_no_difference) {
-    start(500, CLUSTER_VERSION_NEWEST);
+    start(500);
     add(20);
     cluster_run_us(cluster, 4 * SECOND);
     cr_assert_eq(
@@ -166,7 +165,7 @@ Test(range_checksum, what_one_replica_has_compacted_is_no_difference) {
 
 /* The range goes on meanwhile, and so does its safe point. */
 Test(range_checksum, a_slow_hash_loses_nothing_to_compaction) {
-    start(500, CLUSTER_VERSION_NEWEST);
+    start(500);
     add(20);
     cluster_hold_background(cluster, 1, true);
     cr_assert_eq(propose(7), STATUS_OK);
@@ -186,7 +185,7 @@ Test(range_checksum, a_slow_hash_loses_nothing_to_compaction) {
 }
 
 Test(range_checksum, only_so_many_are_under_way) {
-    start(0, CLUSTER_VERSION_NEWEST);
+    start(0);
     add(1);
     cluster_hold_background(cluster, 1, true);
     for (uint64_t id = 0; id <= RANGE_CHECKSUMS_MAX; id++)
@@ -194,9 +193,4 @@ Test(range_checksum, only_so_many_are_under_way) {
     cr_assert_eq(result_of(1, 0).state, RANGE_CHECKSUM_RUNNING);
     cr_assert_eq(result_of(1, RANGE_CHECKSUMS_MAX).state, RANGE_CHECKSUM_UNKNOWN);
     cr_assert(agree(2, 3, RANGE_CHECKSUMS_MAX));
-}
-
-Test(range_checksum, waits_for_the_version_of_the_cluster) {
-    start(0, 4 - 1);
-    cr_assert_eq(propose(7), STATUS_UNSUPPORTED);
 }

@@ -434,20 +434,15 @@ Test(range_compare, splits_merges_locks_and_compactions_raise_no_alarm) {
     }
 }
 
-Test(range_compare, nothing_is_written_before_the_upgrade_is_final_or_when_it_is_off) {
-    for (int off = 0; off <= 1; off++) {
-        struct cluster_config config = comparing(8);
-        if (off)
-            config.compare_period_ms = 0;
-        else
-            config.version = 4;
-        start(config);
-        cluster_run_us(cluster, SECOND / 2);
-        uint64_t index = status_of(1).applied_index;
-        cluster_run_us(cluster, 2 * PERIOD);
-        cr_assert_eq(status_of(1).applied_index, index);
-        stop();
-    }
+Test(range_compare, nothing_is_written_when_it_is_off) {
+    struct cluster_config config = comparing(8);
+    config.compare_period_ms = 0;
+    start(config);
+    cluster_run_us(cluster, SECOND / 2);
+    uint64_t index = status_of(1).applied_index;
+    cluster_run_us(cluster, 2 * PERIOD);
+    cr_assert_eq(status_of(1).applied_index, index);
+    stop();
 }
 
 Test(range_compare, verdicts_and_answers_are_read_back_or_refused) {

@@ -84,10 +84,13 @@ Test(range_expiry, the_setting_overrides_the_flag_also_before_a_restarted_node_h
     settings_list_add(&list, SLICE_LITERAL("request-window"), SLICE_LITERAL("1h"));
     start();
     cr_assert_not(add_again());
-    solo.store->version = CLUSTER_VERSION_UNKNOWN;
+    solo.placement_held = true;
+    cr_assert_eq(solo_open(), STATUS_OK);
+    solo_depose(SOLO_MIDDLE);
+    solo_elect(SOLO_MIDDLE);
     solo_run_us(2 * WINDOW_US);
     range_store_set_settings(solo.store, slice_from_buf(&list));
-    range_store_set_version(solo.store, CLUSTER_VERSION_NEWEST);
+    range_store_set_informed(solo.store);
     solo_run_us(2 * WINDOW_US);
     cr_assert(add_again());
     range_store_set_settings(solo.store, SLICE_EMPTY);

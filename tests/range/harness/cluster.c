@@ -515,6 +515,7 @@ void cluster_start(struct cluster *cluster, uint64_t id) {
     if (status != STATUS_OK) fatal("%.*s", (int)error.len, (const char *)error.data);
     buf_done(&error);
     range_store_set_version(node->store, config->version);
+    range_store_set_informed(node->store);
     give_ids(node);
 }
 

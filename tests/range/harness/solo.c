@@ -203,6 +203,7 @@ enum status solo_open(void) {
     solo.worker = range_store_worker(solo.store, 0);
     ASSERT_CMP(range_store_version(solo.store), ==, CLUSTER_VERSION_UNKNOWN);
     range_store_set_version(solo.store, CLUSTER_VERSION_NEWEST);
+    if (!solo.placement_held) range_store_set_informed(solo.store);
     range_store_give_ids(solo.store, solo.first_range_id, RANGE_IDS_STOCK);
     return STATUS_OK;
 }

@@ -57,8 +57,9 @@ struct solo {
     bool silent[SOLO_NODES + 1]; /* by node: it answers nothing; at first, those above 3 */
     bool peers_held;             /* their answers wait */
     bool oracle_held;
-    bool disk_held;                                /* the disk pool reads nothing */
-    bool background_held;                          /* script_run leaves that work undone */
+    bool placement_held;  /* a store that opens gets the cluster version, but is not informed */
+    bool disk_held;       /* the disk pool reads nothing */
+    bool background_held; /* script_run leaves that work undone */
     uint32_t timestamps_wanted[RANGE_WORKERS_MAX]; /* by worker */
     uint64_t next_ts;                              /* or that of the time, if it is greater */
     bool oracle_ignores_time;

@@ -145,9 +145,9 @@ Test(range_follower, a_snapshot_that_is_applied_needs_no_leader) {
     cr_assert_eq(solo.peers[2].got[RAFT_MSG_READ_INDEX], 0);
 }
 
-Test(range_follower, a_leader_of_an_older_program_is_never_asked) {
+Test(range_follower, the_leader_is_not_asked_before_the_node_is_informed) {
     begin_following();
-    solo.store->version = 4;
+    solo.store->is_informed = false;
     SOLO_EXPECT(solo_ask(follower_get("a")), RANGE_REPLY_NOT_LEADER);
     cr_assert_eq(solo.peers[2].got[RAFT_MSG_READ_INDEX], 0);
 }

@@ -113,10 +113,10 @@ Test(range_cohesion, an_ordered_split_does_not_wait_for_the_range_to_be_read) {
     cr_assert_not(is_whole());
 }
 
-Test(range_cohesion, no_verdict_enters_the_log_before_the_upgrade_is_finalized) {
-    solo.store->version = 8;
+Test(range_cohesion, no_verdict_enters_the_log_before_the_node_is_informed) {
+    solo.store->is_informed = false;
     write_kib('e', 600);
-    cr_assert(!is_whole() && !script_find(RANGE)->range_state.cohesive);
+    cr_assert(is_whole() && !script_find(RANGE)->range_state.cohesive);
 }
 
 static void load_whole(void) {

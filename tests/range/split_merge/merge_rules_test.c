@@ -86,14 +86,14 @@ Test(range_merge_rules, needs_voters_on_the_same_nodes) {
     }
 }
 
-Test(range_merge_rules, needs_a_neighbour_here_and_a_cluster_that_knows_merges) {
+Test(range_merge_rules, needs_a_neighbour_here_and_an_informed_node) {
     left = script_leader(LEFT, "x", "");
     cr_assert_eq(propose_at(SLICE_EMPTY), STATUS_INVALID);
     led_by(1, 1);
     cr_assert_eq(propose_at(BYTES('c')), STATUS_INVALID);
-    solo.store->version = CLUSTER_VERSION_FIRST;
-    cr_assert_eq(propose(), STATUS_INVALID);
-    solo.store->version = 2;
+    solo.store->is_informed = false;
+    cr_assert_eq(propose(), STATUS_UNAVAILABLE);
+    range_store_set_informed(solo.store);
     script_stall(1, true);
     cr_assert_eq(propose(), STATUS_BUSY);
     script_stall(1, false);

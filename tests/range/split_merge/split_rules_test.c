@@ -41,12 +41,12 @@ Test(range_split_rules, an_entry_that_does_not_fit_is_void) {
     cr_assert_null(split(parent, 4, 2));
 }
 
-Test(range_split_rules, is_not_proposed_without_ids_or_in_a_merge_or_among_old_nodes) {
+Test(range_split_rules, is_not_proposed_without_ids_or_in_a_merge_or_before_the_node_is_informed) {
     struct range_replica *parent = script_leader(2, "c", "t");
     uint64_t last = script_last_index(parent), id;
-    solo.store->version = CLUSTER_VERSION_FIRST;
+    solo.store->is_informed = false;
     cr_assert_eq(script_ask(parent, SPLIT_AT('m'))->code, RANGE_REPLY_UNAVAILABLE);
-    solo.store->version = 2;
+    range_store_set_informed(solo.store);
     while (range_ids_take(solo.store, &id)) {
     }
     cr_assert_eq(script_ask(parent, SPLIT_AT('m'))->code, RANGE_REPLY_BUSY);

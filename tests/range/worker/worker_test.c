@@ -431,8 +431,8 @@ Test(range_worker, maintenance_is_refused_or_void_where_it_does_not_fit) {
     cr_assert_eq(result_of(1).state, RANGE_CHECKSUM_UNKNOWN);
     maintain((struct range_maintenance){0}, STATUS_CORRUPTION);
     maintain((struct range_maintenance){RANGE_MAINTAIN_FENCE, .node_id = 1}, STATUS_INVALID);
-    atomic_store(&solo.store->version, 4 - 1);
-    maintain((struct range_maintenance){RANGE_MAINTAIN_FENCE, .node_id = 2}, STATUS_UNSUPPORTED);
+    solo.store->is_informed = false;
+    maintain((struct range_maintenance){RANGE_MAINTAIN_FENCE, .node_id = 2}, STATUS_UNAVAILABLE);
     struct slice reply = maintain((struct range_maintenance){RANGE_MAINTAIN_REPLICAS}, STATUS_OK);
     for (uint32_t i = 0; i < 20; i++)
         cr_assert_eq(range_survivors_decode(reply, 4, &survivors), STATUS_OK);

@@ -83,6 +83,10 @@ uint32_t range_store_version(const struct range_store *store) {
     return store->version;
 }
 
+bool range_store_is_informed(const struct range_store *store) {
+    return store->version != CLUSTER_VERSION_UNKNOWN;
+}
+
 struct cluster_settings range_store_settings(const struct range_store *store) {
     return (struct cluster_settings){0};
 }

@@ -117,6 +117,12 @@ uint32_t range_store_version(const struct range_store *store) {
 
 void range_store_set_settings(struct range_store *store, struct slice list) {}
 
+void range_store_set_informed(struct range_store *store) {}
+
+bool range_store_is_informed(const struct range_store *store) {
+    return store->version != CLUSTER_VERSION_UNKNOWN;
+}
+
 /* Nothing is ever wrong with it. */
 struct stalls range_store_stalls(struct range_store *store) {
     return (struct stalls){0};

@@ -223,6 +223,7 @@ static void open_store(struct capacity_machine *node) {
         fatal("%s", buf_text(&error));
     buf_done(&error);
     range_store_set_version(node->store, CLUSTER_VERSION_NEWEST);
+    range_store_set_informed(node->store);
 }
 
 static void start_node(struct capacity_machine *node) {

@@ -258,6 +258,7 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     range_store_set_version(node->store, sim_version_in_force(node->host.sim, body->range_version));
     follow_verdict(node, &body->unfit);
     follow_history(node, body);
+    range_store_set_informed(node->store);
     if (body->lists->role_copy.len > 0 && body->phase.number >= phase_of(&node->role))
         node->role = body->lists->role_copy;
     if (body->all_current) range_store_all_current(node->store);
