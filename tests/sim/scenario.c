@@ -456,7 +456,7 @@ static void choose_times(struct sim *sim, const struct scenario *scenario) {
     }
 }
 
-/* In a third of the seeds, nodes begin with the cluster version of release 0.4.0. */
+/* In a third of the seeds, nodes begin with the cluster version of the last release. */
 static void choose_journals(struct sim *sim) {
     uint64_t seed = sim->options.seed;
     sim->config.finalized_us = seed % 3 == 0 ? (3 + seed % 7) * SIM_SECOND_US : 0;

@@ -368,14 +368,6 @@ static void hurt(struct sim *sim) {
     sim_run_us(sim, sim->options.hurt_us * sim->config.long_life);
 }
 
-/* A lost node with an older program holds the cluster version back, and with it transactions, until
- * its replicas are replaced and it is forgotten. A repair that has failed rests for a minute. */
-static bool version_is_free(struct sim *sim) {
-    if (sim->nodes[0].fate != SIM_GONE) return true;
-    const struct sim_member *leader = sim_rules_placement_leader(sim);
-    return leader && leader->driver->state.range_version >= 4;
-}
-
 static void run_phases(struct sim *sim, struct sim_result *ret_result) {
     sim_auditor_start(sim);
     sim_planning_start(sim);
@@ -398,8 +390,6 @@ static void run_phases(struct sim *sim, struct sim_result *ret_result) {
     sim_clients_finish(sim);
     sim_transactions_finish(sim);
     sim_bank_finish(sim);
-    if (sim->config.plans)
-        run_for(sim, MOVES_END_US, version_is_free, "an old node that is lost gets forgotten");
     sim_run_until(sim, clients_idle, "with a healthy majority every request comes to an end");
     sim_nemesis_heal(sim, 0);
     sim_run_until(sim, sim_operator_tidied, "every range gets the replicas that it should have");

@@ -668,7 +668,7 @@ void sim_node_wake(struct sim_node *node);
 /* The turn in which it was stopped by the pause that is over. */
 void sim_node_go_on(struct sim_node *node);
 void sim_node_schedule(struct sim_node *node);
-/* Until the upgrade is finalized, servers keep to the version of one of the releases. */
+/* Until the upgrade is finalized, servers keep to the version of the last release. */
 uint32_t sim_version_in_force(const struct sim *sim, uint32_t told);
 struct sim_node *sim_node_by_id(struct sim *sim, uint64_t node_id); /* NULL: none has it */
 

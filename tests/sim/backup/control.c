@@ -154,8 +154,7 @@ static struct placement_request_id id_of(const struct letter *letter) {
     if (!letter->member->host.up) return id;
     const struct placement_state *state = &letter->member->driver->state;
     id.since = placement_answers_next(&state->answers);
-    if (state->born && !feature_is_on(FEATURE_ADMIN_REQUEST_IDS, state->range_version))
-        id.client = 0;
+    if (state->born && state->range_version < CLUSTER_VERSION_OLDEST) id.client = 0;
     return id;
 }
 

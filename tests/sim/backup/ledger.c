@@ -154,9 +154,7 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
     struct ledger_request *request = ctx;
     struct ledger *ledger = request->ledger;
     struct sim *sim = ledger->sim;
-    /* A new cluster refuses journals until it has heard from all its nodes. */
-    bool is_early = txn_command_feature(&request->command) == FEATURE_LEDGERS;
-    if (reply->code == ROUTER_INVALID && !is_early)
+    if (reply->code == ROUTER_INVALID)
         sim_broken(sim, "what clients ask is valid", "%.*s", (int)reply->text.len,
                    (const char *)reply->text.data);
     if (reply->code != ROUTER_OK) {

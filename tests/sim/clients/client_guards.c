@@ -100,30 +100,20 @@ uint32_t client_guards_fill(const struct client *client, struct client_guard_tex
 
 /* ---- work ---- */
 
-/* What the command takes, in steps (txn/limits.h): of the keys in an interval only those count that
- * were ever written, up to the first that was changed. An interval is free once its leader knows
- * cluster version 10. Values are short. The parts of a transaction each have their own bound. */
+/* What the command takes, in steps (txn/limits.h). An interval is free, and values are short. The
+ * parts of a transaction each have their own bound. */
 void client_guards_check_work(struct client *client, enum txn_result result) {
     const struct operation *operation = &client->operation;
     if (client_group_is_cut(client)) return;
     uint64_t max = client->sim->config.command_steps_max;
-    uint64_t least = operation->kind == OPERATION_CHANGE ? 1 : 2, most;
-    const bool are_charged = !feature_is_on(
-        FEATURE_FREE_GUARDS, sim_version_in_force(client->sim, CLUSTER_VERSION_NEWEST));
+    uint64_t steps = operation->kind == OPERATION_CHANGE ? 1 : 2;
     if (max == 0) max = TXN_COMMAND_STEPS_MAX;
-    if (operation->kind == OPERATION_CANCEL) least++; /* its guard */
-    least += operation->guard_count;
-    most = least;
-    for (uint32_t i = 0; i < operation->guard_count; i++) {
-        const struct client_guard *guard = &operation->guards[i];
-        if (!guard->interval) continue;
-        most += TXN_INTERVAL_STEPS + guard->last - guard->first + 1;
-        if (result == TXN_DONE && are_charged) least += TXN_INTERVAL_STEPS;
-    }
-    if (result == TXN_REFUSED_WORK ? most <= max : least > max)
+    if (operation->kind == OPERATION_CANCEL) steps++; /* its guard */
+    steps += operation->guard_count;
+    if (result == TXN_REFUSED_WORK ? steps <= max : steps > max)
         sim_broken(client->sim, "a command takes no more steps than it may, and may take those",
-                   "client %u: %s, %" PRIu64 " to %" PRIu64 " steps of %" PRIu64, client->number,
-                   txn_result_text(result), least, most, max);
+                   "client %u: %s, %" PRIu64 " steps of %" PRIu64, client->number,
+                   txn_result_text(result), steps, max);
 }
 
 /* ---- judging ---- */

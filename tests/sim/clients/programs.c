@@ -656,7 +656,7 @@ static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
 static bool may_fence(const struct sim_program *program) {
     if (sim_programs_must_be_prompt(program->sim)) return false;
     const struct sim_router *router = &program->sim->routers[program->fence_router];
-    return router->host.up && router_has(router->router, FEATURE_LOCKED_SCANS);
+    return router->host.up && router_cluster_version(router->router) != CLUSTER_VERSION_UNKNOWN;
 }
 
 /* As the libraries do, it lets an id of its own begin with its first key. */
@@ -757,10 +757,10 @@ void sim_program_allow_scoped_reruns(struct sim_program *program) {
     sim_program_allow_reruns(program);
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
         const struct sim_router *router = &program->sim->routers[i];
-        if (router->host.up && !router_has(router->router, FEATURE_SCOPED_TRANSACTIONS)) return;
+        if (router->host.up && router_cluster_version(router->router) == CLUSTER_VERSION_UNKNOWN)
+            return;
     }
-    if (program->sim->config.finalized_us == 0)
-        program->scope = sim_program_key((uint32_t)prng_below(&program->sim->prng, SERIAL_KEYS));
+    program->scope = sim_program_key((uint32_t)prng_below(&program->sim->prng, SERIAL_KEYS));
 }
 
 struct sim_program *sim_program_start(struct sim *sim, const char *text, uint32_t router) {

@@ -26,7 +26,7 @@ void sim_steering_merge(struct sim *sim) {
 static bool next_change(const struct sim *sim, const struct placement_state *state,
                         struct buf *ret_prefix, enum placement_admin_what *ret_what) {
     const struct placement_isolations *list = &state->options.isolations;
-    if (!feature_is_on(FEATURE_ISOLATION, state->range_version)) return false;
+    if (state->range_version < CLUSTER_VERSION_OLDEST) return false;
     if (sim->steering.isolated_group)
         sim_clients_cut(sim, sim->steering.isolated_group, ret_prefix);
     for (uint32_t i = 0; i < list->count; i++) {

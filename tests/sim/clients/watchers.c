@@ -342,7 +342,7 @@ static uint64_t newest_closable(struct sim *sim) {
     for (uint32_t i = 0; i < sim->config.nodes; i++) {
         struct range_store *store = sim->nodes[i].store;
         if (!store) continue;
-        if (range_store_version(store) < 5) return 0;
+        if (!range_store_is_informed(store)) return 0;
         for (uint32_t worker = 0; worker < sim->config.workers; worker++)
             newest = max_u64(newest, range_store_worker(store, worker)->oracle.newest_ts);
     }

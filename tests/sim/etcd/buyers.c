@@ -125,7 +125,7 @@ static void wave(struct sim *sim, struct sim_timer *timer) {
     bool idle = true;
     sim_timer_start(sim, timer, sim->now_us + prng_between(&sim->prng, TTL_US / 5, TTL_US * 6 / 5));
     if (!router->host.up || router->host.paused) return;
-    bool has_steps = router_cluster_version(router->router) >= 6;
+    bool has_steps = router_cluster_version(router->router) != CLUSTER_VERSION_UNKNOWN;
     for (struct buyer *buyer = all->buyers; buyer < all->buyers + BUYERS; buyer++) {
         if (buyer->step == IDLE && sim->hurting && sim_chance(sim, 700))
             *buyer = (struct buyer){.all = all,

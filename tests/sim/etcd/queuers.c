@@ -160,7 +160,7 @@ static void act(struct sim *sim, struct sim_timer *timer) {
     if (queuer->step == GRANT && !sim->hurting) queuer->step = DONE;
     if (queuer->step == DONE) return;
     if (!router->host.up || router->host.paused || sim->now_us < queuer->rest_until_us ||
-        router_cluster_version(router->router) < 6) {
+        router_cluster_version(router->router) == CLUSTER_VERSION_UNKNOWN) {
         go(queuer, queuer->step);
         return;
     }

@@ -483,7 +483,6 @@ static void keep_up(struct sim_node *node) {
 /* The anchor's range has no write, so no lock holds the collection of records back. */
 static void play_hand_over(struct sim *sim) {
     struct sim_host *coordinator = &sim->routers[COORDINATOR].host;
-    if (sim->config.finalized_us > 0) return;
     run_alone(sim, setup, COORDINATOR);
     struct sim_program *program =
         sim_program_start(sim, "serializable claim:ae put:a put:e", COORDINATOR);

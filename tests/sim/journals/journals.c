@@ -19,7 +19,7 @@ void journals_submit(struct journal_client *client, struct router_request reques
         return;
     }
     /* Here a new router takes its version from nodes, which may just have started too. */
-    router_set_cluster_version(router->router, CLUSTER_VERSION_NEWEST);
+    router_set_cluster_version(router->router, sim_version_in_force(sim, CLUSTER_VERSION_NEWEST));
     uint64_t host_us = sim_host_now_us(&router->host);
     request.deadline_us =
         sim_deadline_us(router, prng_between(&sim->prng, 50000, UINT64_C(3) * SIM_SECOND_US));
@@ -70,17 +70,15 @@ static void read_everything(struct journals *all) {
     }
 }
 
-static bool all_keep_journals(struct sim *sim) {
+static bool all_are_ready(struct sim *sim) {
     for (uint32_t i = 0; i < sim->config.nodes; i++)
-        if (!sim->nodes[i].store || !range_store_has(sim->nodes[i].store, FEATURE_LEDGERS))
-            return false;
+        if (!sim->nodes[i].store || !range_store_is_informed(sim->nodes[i].store)) return false;
     return sim_rules_led(sim);
 }
 
 static void hurt(struct journals *all) {
     struct sim *sim = all->sim;
-    (void)sim_nodes_upgrade(sim); /* whether it was needed does not matter */
-    sim_run_until(sim, all_keep_journals, "ranges get leaders, and the newest cluster version");
+    sim_run_until(sim, all_are_ready, "ranges get leaders, and nodes hear from placement");
     journals_cut_early(all, &locker);
     sim_run_until(sim, all_rest, "a split is answered");
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {

@@ -77,9 +77,10 @@ static struct range_lanes *lanes_of(struct sim_node *from, const struct sim_node
     return way->lanes;
 }
 
+/* A node of the last release sends whole frames until placement has answered it. */
 void sim_lanes_send(struct sim_node *node, const struct sim_node *to, struct slice frame) {
     struct sim *sim = node->host.sim;
-    if (!node->store || range_store_version(node->store) < 6)
+    if (!node->store || !range_store_is_informed(node->store))
         sim_send(sim, SIM_RAFT, node->host.index, to->host.index, frame, NULL, 0);
     else if (range_lanes_send(lanes_of(node, to), frame, sim->now_us) > 0)
         sim_broken(sim, "no queue grows without bound", "node %u drops appends", node->host.number);

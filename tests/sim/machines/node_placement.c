@@ -25,7 +25,7 @@ static uint64_t incarnation(const struct sim_node *node) {
     return placement_incarnation(node->host.incarnation, 0);
 }
 
-/* In some seeds one node runs an older program until it starts again: until then, nobody may use
+/* In some seeds one node runs the last release until it starts again: until then, nobody may use
  * what it would not understand. */
 static bool is_old(const struct sim_node *node) {
     return node->host.sim->options.seed % 4 == 0 && node->host.number == 1 &&
@@ -34,18 +34,17 @@ static bool is_old(const struct sim_node *node) {
 }
 
 static uint32_t range_version(const struct sim_node *node) {
-    return is_old(node) ? CLUSTER_VERSION_FIRST : CLUSTER_VERSION_NEWEST;
+    return is_old(node) ? CLUSTER_VERSION_OLDEST : CLUSTER_VERSION_NEWEST;
 }
 
 uint32_t sim_version_in_force(const struct sim *sim, uint32_t told) {
-    uint32_t released = sim->options.seed / 5 % 2 ? 5 : 4;
-    if (sim->config.programs == SIM_PROGRAMS_JOURNALS) released = feature_version(FEATURE_LEDGERS);
-    return told > released && sim->now_us < sim->config.finalized_us ? released : told;
+    const bool is_finalized = sim->now_us >= sim->config.finalized_us;
+    return is_finalized && told > CLUSTER_VERSION_OLDEST ? told : CLUSTER_VERSION_OLDEST;
 }
 
 bool sim_nodes_upgrade(struct sim *sim) {
     struct sim_host *host = &sim->nodes[0].host;
-    if (sim->nodes[0].fate == SIM_GONE) return false; /* forgetting it raises the version */
+    if (sim->nodes[0].fate == SIM_GONE) return false;
     /* It may have started anew a moment ago, and placement is yet to hear that. */
     if (!is_old(&sim->nodes[0]))
         return sim->options.seed % 4 == 0 && !(host->up && sim->nodes[0].store);
@@ -250,7 +249,7 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     node->member = sim->hosts[message->from]->number - 1;
     node->next_heartbeat_us = sim->now_us + body->next_heartbeat_ms * UINT64_C(1000);
     sim_book_learn(&node->book, body);
-    if (body->range_version >= 7) node->accepted = incarnation(node);
+    node->accepted = incarnation(node);
     for (uint32_t i = 0; i < body->create_count; i++)
         range_store_create(node->store, &body->lists->creates[i].descriptor,
                            body->lists->creates[i].campaign);

@@ -127,8 +127,7 @@ static void report_gone(struct sim_reports *reports, struct sim_body *body) {
 static void add_symptoms(struct range_store *store, struct placement_store_figures *figures) {
     struct range_symptoms symptoms;
     range_store_symptoms(store, &symptoms);
-    if (range_store_version(store) < 6) return;
-    if (range_store_has(store, FEATURE_SERVICE_REPORTS)) figures->service = symptoms.service;
+    figures->service = symptoms.service;
     figures->full = symptoms.full;
     figures->link_count = symptoms.link_count;
     for (uint32_t i = 0; i < symptoms.link_count; i++)
@@ -154,13 +153,10 @@ void sim_reports_fill(struct sim_node *node, struct sim_body *heartbeat) {
     heartbeat->part = (uint32_t)(reports->beat - reports->round_beat);
     range_store_status(node->store, report_range, &list);
     report_gone(reports, heartbeat);
-    if (range_store_version(node->store) >= 6)
-        heartbeat->figures.stalls = range_store_stalls(node->store);
+    heartbeat->figures.stalls = range_store_stalls(node->store);
     add_symptoms(node->store, &heartbeat->figures);
-    if (range_store_has(node->store, FEATURE_WORKER_REPORTS)) {
-        heartbeat->figures.workers = range_store_worker_count(node->store);
-        heartbeat->figures.split_operations_per_s = range_store_split_operations_per_s(node->store);
-    }
+    heartbeat->figures.workers = range_store_worker_count(node->store);
+    heartbeat->figures.split_operations_per_s = range_store_split_operations_per_s(node->store);
     if (!heartbeat->more) reports->round_beat = 0;
 }
 

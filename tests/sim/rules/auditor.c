@@ -239,7 +239,7 @@ static void choose_question(struct sim_auditor *auditor, const struct router *ro
     const uint64_t deadline_us = request->deadline_us;
     auditor->kind = AUDIT_ROWS;
     if (request->op != ROUTER_SCAN || request->reverse ||
-        !router_has(router, FEATURE_SPAN_QUESTIONS) || !sim_chance(sim, 400))
+        router_cluster_version(router) == CLUSTER_VERSION_UNKNOWN || !sim_chance(sim, 400))
         return;
     auditor->kind = sim_chance(sim, 400) ? AUDIT_COUNT : AUDIT_SAMPLE;
     if (auditor->kind == AUDIT_COUNT) {

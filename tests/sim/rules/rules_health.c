@@ -200,14 +200,8 @@ static bool errands_ended(struct sim *sim) {
     return sim->errands == 0;
 }
 
-static bool nodes_report_stalls(const struct sim *sim) {
-    for (const struct sim_node *node = sim->nodes; node < sim->nodes + sim->config.nodes; node++)
-        if (node->store && range_store_version(node->store) < 6) return false;
-    return true;
-}
-
 void sim_rules_try_half_failure(struct sim *sim) {
-    if (!sim_chance(sim, TRIALS_PER_MILLE) || !nodes_report_stalls(sim)) return;
+    if (!sim_chance(sim, TRIALS_PER_MILLE)) return;
     const struct fault *fault = &faults[prng_below(&sim->prng, sizeof(faults) / sizeof(faults[0]))];
     struct trial trial = {.sim = sim};
     sim_clients_cut(sim, (uint32_t)prng_below(&sim->prng, sim->config.groups), &trial.key);
