@@ -123,12 +123,6 @@ static inline bool txn_span_contains(const struct txn_span *span, struct slice k
            (span->end.len == 0 || slice_compare(key, span->end) < 0);
 }
 
-/* The first counter of the command whose journal is cut by a range that ends at `end`, for an add
- * at `ts`; empty: none. An `unconfined` evaluation would look at the next range's locks for it, and
- * replicas could differ. */
-struct slice txn_command_cut_journal(const struct txn_command *command, struct slice end,
-                                     uint64_t ts);
-
 /* Whether a split at `key` would part a counter from an entry that its lock has yet to write. */
 bool txn_apply_split_cuts_journal(struct txn_apply *apply, const struct txn_span *span,
                                   struct slice key);

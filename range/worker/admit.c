@@ -230,59 +230,20 @@ static bool check_disk(const struct admission *call, const struct txn_command *c
     return range_reserve_admits(call->replica, call->client, call->request.call_id, command);
 }
 
-/* A router does without these if it hears INVALID, which is also what an older program says. */
-static bool is_optional(enum feature feature) {
-    return feature == FEATURE_HEARTBEATS || feature == FEATURE_WORK_BUDGETS ||
-           feature == FEATURE_SHARED_STEPS || feature == FEATURE_CLOSED_TIMESTAMPS ||
-           feature == FEATURE_ISSUED_TIMESTAMPS;
-}
-
-/* A router may hear of a new version before this node does, so it tries again. */
-static bool check_feature(const struct admission *call, enum feature feature) {
+static bool check_informed(const struct admission *call) {
     struct buf text = {0};
-    enum status status = feature_check(feature, range_store_version(call->worker->store), &text);
-    if (status == STATUS_OK) return true;
-    bool is_final = status == STATUS_UNSUPPORTED && is_optional(feature);
-    range_refuse_text(call->worker, call->client, call->request.call_id,
-                      is_final ? RANGE_REPLY_INVALID : RANGE_REPLY_UNAVAILABLE,
+    if (range_store_check_informed(call->worker->store, &text) == STATUS_OK) return true;
+    range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
                       slice_from_buf(&text));
     buf_done(&text);
     return false;
 }
 
-/* Before cluster version 8, replicas may disagree on an add whose journal is cut by the range's end
- * (txn/evaluate.h). No record keeps this refusal, so it speaks for one attempt alone. A group hears
- * INVALID instead, upon which its members go alone. */
-static bool check_journals(const struct admission *call, const struct txn_command *command) {
-    const struct range_replica *replica = call->replica;
-    if (range_store_has(call->worker->store, FEATURE_CONFINED_EVALUATION)) return true;
-    const struct slice counter = txn_command_cut_journal(
-        command, slice_from_buf(&replica->descriptor.end), replica->applied.last_commit_ts + 1);
-    if (counter.len == 0) return true;
-    struct buf text = {0};
-    buf_printf(&text,
-               "range %" PRIu64 " ends between %s and its journal; find that end with `flotilla "
-               "admin ranges`, and give it to `flotilla admin range merge --hex`",
-               range_replica_id(replica), log_bytes(counter));
-    bool is_group = command->part && txn_part_is_of_group(command->part);
-    range_refuse_text(call->worker, call->client, call->request.call_id,
-                      is_group ? RANGE_REPLY_INVALID : RANGE_REPLY_UNAVAILABLE,
-                      slice_from_buf(&text));
-    buf_done(&text);
-    return false;
-}
-
-/* Before a command can carry consent, its router judges it, so a node that has just started waits
- * for the cluster version. A group hears DENIED, upon which its members go alone; after INVALID,
- * its router would form no groups for a while. */
+/* A group hears DENIED, upon which its members go alone; after INVALID, a router of the last
+ * release would form no groups for a while. */
 static bool check_safeguards(const struct admission *call, const struct txn_command *command) {
-    const struct range_store *store = call->worker->store;
     const struct txn_op *raw = txn_safeguards_refused_op(command);
     if (!raw) return true;
-    if (atomic_load(&store->version) == CLUSTER_VERSION_UNKNOWN &&
-        !check_feature(call, FEATURE_SAFEGUARDS))
-        return false;
-    if (!range_store_has(store, FEATURE_SAFEGUARDS)) return true;
     struct buf text = {0};
     txn_safeguards_explain(&text, raw->key);
     bool is_group = command->part && txn_part_is_of_group(command->part);
@@ -358,14 +319,14 @@ static void admit_write(struct admission *call) {
     }
     call->client->takes_short_keys |= command.short_keys;
     if (!check_disk(call, &command)) return;
-    enum feature feature = txn_command_feature(&command);
-    if (feature != FEATURE_PLAIN_WRITES && !check_feature(call, feature)) return;
+    /* A standby must take no step of a transaction, and the bar is a setting. */
+    if ((command.part || has_bookkeeping(&command)) && !check_informed(call)) return;
     if (!check_open_for(call, &command) || !check_safeguards(call, &command) ||
         !check_bar(call, &command))
         return;
     bool is_step = command.part != NULL;
     if (!check_command(call, &command) || !check_room_for(call, bytes.len, command.part)) return;
-    if (!check_journals(call, &command) || !check_time(call, is_step)) return;
+    if (!check_time(call, is_step)) return;
     if (!range_lock_room_check(call->worker, call->client, call->request.call_id, &command)) {
         note_stall(call, STALL_OVERLOAD);
         return;
@@ -510,7 +471,7 @@ static bool check_bounds(const struct admission *call) {
 }
 
 static bool check_export(const struct admission *call) {
-    if (!check_feature(call, FEATURE_BACKUPS)) return false;
+    if (!check_informed(call)) return false;
     const char *problem = range_export_problem(call->replica, &call->request);
     if (problem)
         range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_INVALID,
@@ -556,8 +517,7 @@ static void admit_watch(const struct admission *call) {
 
 /* It is the worker's business, not one range's. */
 static void admit_close(const struct admission *call) {
-    bool issued = call->request.close->issued;
-    if (check_feature(call, issued ? FEATURE_ISSUED_TIMESTAMPS : FEATURE_CLOSED_TIMESTAMPS))
+    if (check_informed(call))
         range_closing_begin(call->worker, call->client, &call->request, deadline_of(call));
 }
 

@@ -117,14 +117,6 @@ enum status txn_journal_judge(struct txn_evaluation *eval, struct txn_overlay_ke
     return status;
 }
 
-struct slice txn_command_cut_journal(const struct txn_command *command, struct slice end,
-                                     uint64_t ts) {
-    for (uint32_t i = 0; i < command->op_count; i++)
-        if (command->ops[i].journal && txn_journal_is_cut(end, command->ops[i].key, ts))
-            return command->ops[i].key;
-    return SLICE_EMPTY;
-}
-
 /* ---- writing ---- */
 
 void txn_journal_stage(struct txn_overlay *overlay, struct txn_overlay_key *counter,

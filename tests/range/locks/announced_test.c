@@ -133,7 +133,6 @@ Test(range_announced_upgrade, a_part_from_before_version_5_waits_for_its_plain_r
     solo_start();
     atomic_store(&solo.store->version, 4);
     uint64_t commit_ts = prewrite(1, "a", "1");
-    SOLO_EXPECT(announce(commit_ts), RANGE_REPLY_INVALID);
     range_store_set_version(solo.store, 5);
     const struct range_reply *release = announce(commit_ts);
     solo_run_us(SOLO_TICK_US);

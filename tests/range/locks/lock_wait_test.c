@@ -167,15 +167,6 @@ Test(range_lock_wait, escrow_needs_all_nodes_to_know_it) {
     cr_assert_eq(escrow(0)->reply.code, RANGE_REPLY_UNAVAILABLE);
 }
 
-Test(range_lock_wait, heartbeats_need_all_nodes_to_know_them) {
-    start(3);
-    for (enum txn_phase phase = TXN_HEARTBEAT; phase <= TXN_PUSH; phase++) {
-        struct txn_part part = part_of(1, phase);
-        struct buf command = cluster_command(&(struct txn_command){.part = &part});
-        cr_assert_eq(send_take(1, command)->reply.code, RANGE_REPLY_INVALID);
-    }
-}
-
 Test(range_lock_wait, interval_outlives_a_split_and_a_restart) {
     start(0);
     struct txn_part part = part_of(1, TXN_PREWRITE);

@@ -224,12 +224,9 @@ Test(range_closing, witnessed_messages_keep_their_fields_and_end_only_between_th
     arena_done(&arena);
 }
 
-Test(range_closing, no_timestamp_is_brought_before_cluster_version_6_nor_one_of_0) {
+Test(range_closing, a_timestamp_of_0_is_not_brought) {
     start_watching();
     SOLO_EXPECT(ask(0, true), RANGE_REPLY_INVALID);
-    atomic_store(&solo.store->version, 5);
-    SOLO_EXPECT(ask(last_ts, true), RANGE_REPLY_INVALID);
-    SOLO_EXPECT(ask(last_ts, false), RANGE_REPLY_OK);
 }
 
 /* A brought timestamp may come twice, so it does not tell the runs apart. */
@@ -280,10 +277,10 @@ Test(range_closing, a_node_vouches_for_its_replicas_that_are_in_no_higher_term) 
     cr_assert_eq(answer.items.data[0], 1);
 }
 
-Test(range_closing, an_older_cluster_refuses) {
+Test(range_closing, a_node_that_is_not_informed_refuses) {
     start_watching();
-    atomic_store(&solo.store->version, 4);
-    SOLO_EXPECT(ask_to_close(0), RANGE_REPLY_INVALID);
+    solo.store->is_informed = false;
+    SOLO_EXPECT(ask_to_close(0), RANGE_REPLY_UNAVAILABLE);
 }
 
 Test(range_closing, only_one_byte_is_the_notice_of_a_full_disk) {

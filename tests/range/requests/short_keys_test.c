@@ -40,13 +40,9 @@ static const struct range_reply *scan(bool short_keys) {
     return reply;
 }
 
-/* A replica of the last release could not decode the entry. */
-Test(range_short_keys, log_takes_none_before_cluster_version_6) {
+Test(range_short_keys, a_retry_may_change_the_form_of_its_keys) {
     solo_start();
-    atomic_store(&solo.store->version, 5);
-    SOLO_EXPECT(solo_ask(put(true)), RANGE_REPLY_UNAVAILABLE);
     uint64_t commit_ts = solo_write(put(false));
-    range_store_set_version(solo.store, 6);
     const struct range_reply *retry = solo_ask(put(true));
     cr_assert(retry->outcome.replayed && retry->outcome.commit_ts == commit_ts);
 }

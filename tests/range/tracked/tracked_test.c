@@ -373,21 +373,6 @@ Test(range_tracked, the_largest_values_are_read_and_watched) {
                      ROUTER_INVALID);
 }
 
-Test(range_tracked, nothing_new_enters_a_log_before_cluster_version_5) {
-    atomic_store(&solo.store->version, 4);
-    struct txn_op ops[] = {tracked("a", "1", 0), {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("a")}};
-    struct txn_guard guard = {.kind = TXN_GUARD_COMPARE,
-                              .target = TXN_COMPARE_MOD,
-                              .relation = TXN_EQUAL,
-                              .key = SLICE_LITERAL("a")};
-    const struct txn_command commands[] = {{.op_count = 1, .ops = ops},
-                                           {.guard_count = 1, .guards = &guard},
-                                           {.op_count = 1, .ops = &ops[1], .reserved = true},
-                                           {.op_count = 1, .ops = &ops[1], .short_lived = true}};
-    for (size_t i = 0; i < SOLO_COUNT(commands); i++)
-        SOLO_EXPECT(solo_ask(solo_command(commands[i])), RANGE_REPLY_UNAVAILABLE);
-}
-
 /* ---- backups ---- */
 
 /* Exports "a", which has a lease and the largest value, and returns it. */

@@ -231,58 +231,6 @@ Test(range_admission, only_the_anchors_range_looks_for_an_earlier_attempt) {
     cr_assert_eq(solo_ask(solo_command(command))->outcome.result, TXN_REFUSED_WRONG_RANGE);
 }
 
-Test(range_admission, large_part_waits_for_its_cluster_version) {
-    static struct txn_guard guards[TXN_COMMAND_PARTS_MAX];
-    struct txn_op op = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("b")};
-    for (uint32_t i = 0; i < TXN_COMMAND_PARTS_MAX; i++)
-        guards[i] = (struct txn_guard){.kind = TXN_GUARD_ABSENT, .key = op.key};
-    struct txn_part part = {.phase = TXN_PREWRITE, .anchor = SLICE_LITERAL("z"), .key = op.key};
-    const struct txn_command command = {.guard_count = TXN_COMMAND_PARTS_MAX,
-                                        .guards = guards,
-                                        .op_count = 1,
-                                        .ops = &op,
-                                        .part = &part};
-    solo_start();
-    atomic_store(&solo.store->version, 3);
-    SOLO_EXPECT(solo_ask(solo_command(command)), RANGE_REPLY_UNAVAILABLE);
-    range_store_set_version(solo.store, 4);
-    solo_write(solo_command(command));
-}
-
-Test(range_admission, new_commands_wait_for_their_cluster_version) {
-    struct txn_op add = {
-        .kind = TXN_OP_ADD, .escrow = true, .key = SLICE_LITERAL("b"), .maximum = 9};
-    struct range_request escrow = solo_command((struct txn_command){.op_count = 1, .ops = &add});
-    solo_start();
-    atomic_store(&solo.store->version, CLUSTER_VERSION_FIRST);
-    SOLO_EXPECT(solo_ask(split_at("c")), RANGE_REPLY_UNAVAILABLE);
-    range_store_set_version(solo.store, 2);
-    SOLO_EXPECT(solo_ask(solo_lock("a")), RANGE_REPLY_UNAVAILABLE);
-    SOLO_EXPECT(solo_ask(escrow), RANGE_REPLY_UNAVAILABLE);
-    struct txn_guard anchor = {.kind = TXN_GUARD_ANCHOR, .key = add.key};
-    struct txn_command attempt = {.guard_count = 1, .guards = &anchor};
-    SOLO_EXPECT(solo_ask(solo_command(attempt)), RANGE_REPLY_UNAVAILABLE);
-    solo_write(solo_put("a", "1"));
-    range_store_set_version(solo.store, 3);
-    solo_write(solo_lock("a"));
-    solo_write(escrow);
-    struct txn_part part = {.phase = TXN_HEARTBEAT, .anchor = add.key, .key = add.key};
-    struct range_request heartbeat = solo_command((struct txn_command){.part = &part});
-    expect_invalid(heartbeat, "cluster version 4");
-    SOLO_EXPECT(solo_ask(solo_command(attempt)), RANGE_REPLY_UNAVAILABLE);
-    range_store_set_version(solo.store, 4);
-    SOLO_EXPECT(solo_ask(heartbeat), RANGE_REPLY_OK);
-    anchor.key = SLICE_LITERAL("c");
-    solo_write(solo_command(attempt));
-    part.phase = TXN_HEARTBEATS;
-    part.other_count = 1;
-    part.others = SLICE_LITERAL("\x11-sixteen--bytes-b");
-    heartbeat = solo_command((struct txn_command){.part = &part});
-    expect_invalid(heartbeat, "cluster version 5");
-    range_store_set_version(solo.store, 5);
-    SOLO_EXPECT(solo_ask(heartbeat), RANGE_REPLY_OK);
-}
-
 Test(range_admission, keys_and_bounds_of_reads_are_checked_in_every_mode) {
     const char *key = solo_text('a', TXN_KEY_BYTES_MAX + 1),
                *bound = solo_text('a', TXN_BOUND_BYTES_MAX + 1);
@@ -435,14 +383,19 @@ Test(range_admission, safeguards_refuse_only_raw_changes_of_ledgers) {
     op.is_bookkeeping = false;
     txn_op_consent(&op);
     solo_write(solo_command(write));
-    atomic_store(&solo.store->version, 8);
-    SOLO_EXPECT(solo_ask(solo_command(write)), RANGE_REPLY_UNAVAILABLE);
-    solo_write(solo_put("@ledger:shop/x", "1"));
 }
 
-Test(range_admission, raw_changes_of_ledgers_wait_until_the_node_knows_the_version) {
+Test(range_admission, what_depends_on_settings_or_the_phase_waits_until_the_node_is_informed) {
+    struct txn_op op = {
+        .kind = TXN_OP_PUT, .key = SLICE_LITERAL("@ledger:shop/x"), .is_bookkeeping = true};
+    const struct txn_command booking = {.op_count = 1, .ops = &op};
     solo_start();
-    atomic_store(&solo.store->version, CLUSTER_VERSION_UNKNOWN);
-    SOLO_EXPECT(solo_ask(solo_put("@ledger:shop/x", "1")), RANGE_REPLY_UNAVAILABLE);
+    solo.store->is_informed = false;
+    SOLO_EXPECT(solo_ask(solo_command(booking)), RANGE_REPLY_UNAVAILABLE);
+    SOLO_EXPECT(solo_ask(solo_release("a", 0)), RANGE_REPLY_UNAVAILABLE);
+    SOLO_EXPECT(solo_ask(split_at("c")), RANGE_REPLY_UNAVAILABLE);
+    expect_invalid(solo_put("@ledger:shop/x", "1"), "may_damage_ledgers");
     solo_write(solo_put("a", "1"));
+    range_store_set_informed(solo.store);
+    solo_write(solo_command(booking));
 }
