@@ -12,6 +12,7 @@
 #include "storage/mvcc.h"
 #include "txn/command.h"
 #include "txn/expiry.h"
+#include "txn/rules.h"
 
 struct txn_apply;
 struct txn_cache;
@@ -97,19 +98,8 @@ struct txn_span {
     /* Every version above it was written by a command, in this process (last_writes.h). 0: no such
      * timestamp is known. */
     uint64_t horizon_ts;
-    bool unlocked; /* the caller knows that it has no locks: none is looked for */
-    /* The entry is from before cluster version 8. As on the nodes of release 0.4.0, its commands
-     * also meet a neighbour's locks where a bound lies in the head of a journal, if the table has
-     * them. Replicas may then differ, so a leader of this release proposes no such command. */
-    bool unconfined;
-    /* Likewise. Members of groups, and open adds, then have the smaller limits (limits.h). */
-    bool small_members;
-    /* The entry is from before cluster version 9. A journal's entry then names the deletion of its
-     * counter as `previous`, so a journal that begins anew begins with a gap. */
-    bool journals_follow_deletions;
-    /* The entry is from before cluster version 10. Guards on versions then cost steps for the keys
-     * and values that they cover (limits.h), and their refusal names no key. */
-    bool charges_guards;
+    bool unlocked;          /* the caller knows that it has no locks: none is looked for */
+    struct txn_rules rules; /* of the entry */
     const struct txn_observer *observer; /* NULL: none */
     void *observer_ctx;
     /* Where a walk that is not over waits for other threads (intervals/walk.h), and the view that

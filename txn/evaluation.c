@@ -84,7 +84,7 @@ static enum txn_result guard_result(const struct txn_evaluation *eval,
 
 static enum status guard_by_value(struct txn_evaluation *eval, uint32_t index) {
     const struct txn_guard *guard = &eval->command->guards[index];
-    if (guard->kind == TXN_GUARD_ANCHOR && !eval->span->charges_guards) return STATUS_OK;
+    if (guard->kind == TXN_GUARD_ANCHOR && !eval->span->rules.charges_guards) return STATUS_OK;
     struct txn_overlay_key *key = txn_overlay_key(&eval->apply->overlay, guard->key);
     enum status status;
     if (!look_at(eval, key, index, &status)) return status;
@@ -100,7 +100,7 @@ static void guard_by_verdict(struct txn_evaluation *eval, uint32_t index,
                              const struct txn_guards_judged *judged) {
     const struct txn_verdict *verdict = &judged->verdict;
     const enum txn_result result = verdict->index == index ? verdict->result : TXN_DONE;
-    if (eval->span->charges_guards && result != TXN_REFUSED_TOO_OLD &&
+    if (eval->span->rules.charges_guards && result != TXN_REFUSED_TOO_OLD &&
         !spend(eval, TXN_INTERVAL_STEPS + (judged->steps ? judged->steps[index] : 0), index))
         return;
     if (result == TXN_DONE) return;

@@ -79,7 +79,7 @@ struct txn_overlay_record {
 
 /* Whether the command at hand may touch the key. Every way to a row or a lock asserts it. */
 static inline bool txn_overlay_reaches(const struct txn_overlay *overlay, struct slice key) {
-    return overlay->span->unconfined || txn_span_contains(overlay->span, key);
+    return overlay->span->rules.unconfined || txn_span_contains(overlay->span, key);
 }
 
 /* The same for all of [start, end); empty end: no end. */
@@ -87,7 +87,7 @@ static inline bool txn_overlay_reaches_all(const struct txn_overlay *overlay, st
                                            struct slice end) {
     const struct txn_span *span = overlay->span;
     bool ends_inside = span->end.len == 0 || (end.len > 0 && slice_compare(end, span->end) <= 0);
-    return span->unconfined || (slice_compare(start, span->start) >= 0 && ends_inside);
+    return span->rules.unconfined || (slice_compare(start, span->start) >= 0 && ends_inside);
 }
 
 void txn_overlay_init(struct txn_overlay *overlay, struct storage_engine *engine,

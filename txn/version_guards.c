@@ -22,7 +22,7 @@ static bool is_before_history(const struct txn_span *span, uint64_t version) {
 }
 
 static bool deleted_are_free(const struct txn_evaluation *eval, uint32_t ordinal) {
-    return !eval->span->charges_guards ||
+    return !eval->span->rules.charges_guards ||
            (eval->command->marks_plain && ordinal < TXN_FREE_INTERVALS);
 }
 
@@ -103,7 +103,8 @@ static enum txn_result plan_key(struct planning *planning, uint32_t index) {
 /* Takes from the front of the interval what the observer knows to be unchanged. */
 static void pass_unwritten(struct planning *planning, struct txn_guard *guard) {
     const struct txn_span *span = planning->eval->span;
-    if (span->charges_guards || !span->observer || planning->recalled_writes >= RECALLED_WRITES_MAX)
+    if (span->rules.charges_guards || !span->observer ||
+        planning->recalled_writes >= RECALLED_WRITES_MAX)
         return;
     struct txn_guard passed = *guard;
     guard->key = passed.end =
@@ -172,9 +173,10 @@ static enum status go_on(const struct txn_evaluation *eval, struct txn_walk *wal
 static struct txn_guards_judged conclude(const struct txn_evaluation *eval,
                                          const struct txn_walk *walk) {
     struct txn_guards_judged judged = {.verdict = txn_walk_verdict(walk)};
-    const bool names_key = !eval->span->charges_guards && !txn_key_is_reserved(judged.verdict.key);
+    const bool names_key =
+        !eval->span->rules.charges_guards && !txn_key_is_reserved(judged.verdict.key);
     judged.verdict.key = names_key ? arena_copy(eval->arena, judged.verdict.key) : SLICE_EMPTY;
-    if (eval->span->charges_guards) {
+    if (eval->span->rules.charges_guards) {
         judged.steps = ARENA_NEW_ARRAY(eval->arena, uint64_t, eval->command->guard_count);
         memset(judged.steps, 0, eval->command->guard_count * sizeof(*judged.steps));
         txn_walk_tell_steps(walk, judged.steps);

@@ -14,7 +14,7 @@
 static inline bool txn_is_version_guard(const struct txn_span *span,
                                         const struct txn_guard *guard) {
     if (guard->end.len > 0) return true;
-    return !span->charges_guards &&
+    return !span->rules.charges_guards &&
            (guard->kind == TXN_GUARD_UNCHANGED || guard->kind == TXN_GUARD_VERSION);
 }
 

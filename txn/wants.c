@@ -55,7 +55,7 @@ static bool want_interval(const struct txn_wants *wants, const struct txn_guard 
 static bool want_guarded_key(const struct txn_wants *wants, const struct txn_guard *guard) {
     const struct txn_part *part = wants->eval->command->part;
     const bool is_group = part && part->members > 0;
-    const bool needs_no_row = !wants->eval->span->charges_guards &&
+    const bool needs_no_row = !wants->eval->span->rules.charges_guards &&
                               (guard->kind == TXN_GUARD_ANCHOR ||
                                (!is_group && txn_is_known_unchanged(wants->eval, guard)));
     return needs_no_row || want(wants, TXN_WANT_NEWEST, guard->key);

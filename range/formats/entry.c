@@ -5,13 +5,10 @@
 #include "range/limits.h"
 
 #define CLUSTER_VERSION_OFFSET 2U
-
-static bool is_stated(uint32_t cluster_version) {
-    return feature_is_on(FEATURE_CONFINED_EVALUATION, cluster_version);
-}
+#define FIRST_STATED_CLUSTER_VERSION 8U
 
 void range_entry_begin(struct buf *out, enum range_entry_kind kind, uint32_t cluster_version) {
-    bool states = is_stated(cluster_version);
+    bool states = cluster_version >= FIRST_STATED_CLUSTER_VERSION;
     encode_u8(out, states ? RANGE_ENTRY_VERSION_WITH_CLUSTER : RANGE_ENTRY_VERSION);
     encode_u8(out, (uint8_t)kind);
     if (states) encode_u8(out, (uint8_t)min_u64(cluster_version, CLUSTER_VERSION_NEWEST));
@@ -39,7 +36,8 @@ enum status range_entry_open(struct slice bytes, enum range_entry_kind *ret_kind
     uint8_t kind = decode_u8(&in);
     uint8_t cluster_version = states ? decode_u8(&in) : CLUSTER_VERSION_UNKNOWN;
     if (in.failed) return STATUS_CORRUPTION;
-    if (states && (!is_stated(cluster_version) || cluster_version > CLUSTER_VERSION_NEWEST))
+    if (states && (cluster_version < FIRST_STATED_CLUSTER_VERSION ||
+                   cluster_version > CLUSTER_VERSION_NEWEST))
         return STATUS_UNSUPPORTED;
     if (kind < RANGE_ENTRY_COMMANDS || kind >= RANGE_ENTRY_KIND_COUNT) return STATUS_UNSUPPORTED;
     *ret_kind = (enum range_entry_kind)kind;
@@ -47,11 +45,10 @@ enum status range_entry_open(struct slice bytes, enum range_entry_kind *ret_kind
     return STATUS_OK;
 }
 
-bool range_entry_has(struct slice bytes, enum feature feature) {
-    ASSERT(is_stated(feature_version(feature)));
-    if (bytes.data[0] != RANGE_ENTRY_VERSION_WITH_CLUSTER) return false;
+struct txn_rules range_entry_rules(struct slice bytes) {
+    if (bytes.data[0] != RANGE_ENTRY_VERSION_WITH_CLUSTER) return txn_rules_of(0);
     ASSERT_CMP(bytes.len, >, CLUSTER_VERSION_OFFSET);
-    return feature_is_on(feature, bytes.data[CLUSTER_VERSION_OFFSET]);
+    return txn_rules_of(bytes.data[CLUSTER_VERSION_OFFSET]);
 }
 
 enum status range_entry_decode(struct slice body, struct range_entry *ret_entry) {

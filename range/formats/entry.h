@@ -21,6 +21,7 @@
 #include "base/codec.h"
 #include "base/control/features.h"
 #include "base/status.h"
+#include "txn/rules.h"
 
 #define RANGE_ENTRY_VERSION 1u
 #define RANGE_ENTRY_VERSION_WITH_CLUSTER 2U
@@ -63,8 +64,8 @@ size_t range_entry_add(struct buf *out, struct slice command);
  * CORRUPTION. */
 enum status range_entry_open(struct slice bytes, enum range_entry_kind *ret_kind,
                              struct slice *ret_body) MUST_CHECK;
-/* Whether an entry that can be opened is applied with a feature of cluster version 8 or later. */
-bool range_entry_has(struct slice bytes, enum feature feature);
+/* By which an entry that can be opened is evaluated. */
+struct txn_rules range_entry_rules(struct slice bytes);
 /* Checks a body of commands, all lengths included. CORRUPTION. */
 enum status range_entry_decode(struct slice body, struct range_entry *ret_entry) MUST_CHECK;
 /* The next command; to be called `count` times. */

@@ -11,10 +11,9 @@
 /* An add that was accepted since the split was proposed has yet to write its entry there. */
 static bool cuts_journal(const struct range_replica *replica, const struct raft_entry *entry,
                          struct slice key) {
-    const struct txn_span span = {
-        .start = slice_from_buf(&replica->descriptor.start),
-        .end = slice_from_buf(&replica->descriptor.end),
-        .unconfined = !range_entry_has(payload_slice(entry->payload), FEATURE_CONFINED_EVALUATION)};
+    const struct txn_span span = {.start = slice_from_buf(&replica->descriptor.start),
+                                  .end = slice_from_buf(&replica->descriptor.end),
+                                  .rules = range_entry_rules(payload_slice(entry->payload))};
     return txn_apply_split_cuts_journal(replica->worker->apply.txn, &span, key);
 }
 

@@ -218,11 +218,7 @@ static bool apply_commands(struct range_replica *replica, const struct raft_entr
     if (status != STATUS_OK) fail_to_decode(replica, entry, "its commands", status);
     bool span_changed = commands.span_version != replica->descriptor.epoch.span_version;
     struct txn_span span = span_of(replica);
-    span.unconfined = !range_entry_has(payload_slice(entry->payload), FEATURE_CONFINED_EVALUATION);
-    span.small_members = !range_entry_has(payload_slice(entry->payload), FEATURE_LARGE_MEMBERS);
-    span.journals_follow_deletions =
-        !range_entry_has(payload_slice(entry->payload), FEATURE_PAUSED_LEDGERS);
-    span.charges_guards = !range_entry_has(payload_slice(entry->payload), FEATURE_FREE_GUARDS);
+    span.rules = range_entry_rules(payload_slice(entry->payload));
     uint32_t first = pass_applied(replica, &commands), i = first;
     size_t bytes_before = worker->applying->round_bytes;
     uint64_t deletions_before = txn_apply_deletions(worker->apply.txn);

@@ -78,8 +78,7 @@ static bool look_at_entry(struct look_ahead *ahead, const struct raft_entry *ent
         kind != RANGE_ENTRY_COMMANDS || range_entry_decode(body, &commands) != STATUS_OK ||
         commands.span_version != ahead->replica->descriptor.epoch.span_version)
         return false;
-    ahead->span.charges_guards =
-        !range_entry_has(payload_slice(entry->payload), FEATURE_FREE_GUARDS);
+    ahead->span.rules = range_entry_rules(payload_slice(entry->payload));
     for (uint32_t i = 0; i < commands.count; i++) {
         struct slice encoded = range_entry_next(&commands);
         struct txn_command command;

@@ -234,7 +234,7 @@ Test(range_formats, an_entry_states_its_cluster_version_from_8_on) {
                                                  : SLICE_LITERAL("\2\2\10body")));
         cr_assert_eq(range_entry_open(entry, &kind, &body), STATUS_OK);
         cr_assert(kind == RANGE_ENTRY_SPLIT && slice_equal(body, SLICE_LITERAL("body")));
-        cr_assert_eq(range_entry_has(entry, FEATURE_CONFINED_EVALUATION), version == 8);
+        cr_assert_eq(range_entry_rules(entry).unconfined, version < 8);
     }
     const uint8_t later[] = {2, RANGE_ENTRY_SPLIT, CLUSTER_VERSION_NEWEST + 1};
     cr_assert_eq(check_entry(RAFT_ENTRY_NORMAL, slice_make(later, 3)), STATUS_UNSUPPORTED);

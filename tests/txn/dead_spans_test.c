@@ -56,7 +56,7 @@ static enum txn_result guard_all(uint32_t times, bool finalized) {
 }
 
 Test(dead_spans, deleted_keys_are_free_in_the_first_intervals_from_cluster_version_5) {
-    range.span.charges_guards = true;
+    range.span.rules.charges_guards = true;
     txn_apply_set_steps_max(range.apply, KEYS);
     cr_assert_eq(guard_all(TXN_FREE_INTERVALS, true), TXN_DONE);
     cr_assert_eq(guard_all(TXN_FREE_INTERVALS + 1, true), TXN_REFUSED_WORK);

@@ -534,7 +534,7 @@ static struct txn_outcome run_unchanged(struct range_under_test *range, uint64_t
 Test(txn_evaluate, refuses_an_interval_of_too_many_keys_in_an_older_entry) {
     struct range_under_test range;
     range_init(&range);
-    range.span.charges_guards = true;
+    range.span.rules.charges_guards = true;
     const uint32_t fits = TXN_COMMAND_STEPS_MAX - TXN_INTERVAL_STEPS - 2; /* the guard, a put */
     put_many(&range, fits - 100, "v");
     range_end_round(&range);
@@ -556,7 +556,7 @@ Test(txn_evaluate, refuses_an_interval_of_too_many_keys_in_an_older_entry) {
 Test(txn_evaluate, an_interval_guard_stops_at_the_first_newer_version) {
     struct range_under_test range;
     range_init(&range);
-    range.span.charges_guards = true;
+    range.span.rules.charges_guards = true;
     put_many(&range, 1000, "v");
     uint64_t version = range.next_ts - 1;
     put_many(&range, 1, "newer");
@@ -574,7 +574,7 @@ Test(txn_evaluate, an_interval_guard_stops_at_the_first_newer_version) {
 Test(txn_evaluate, an_interval_is_walked_in_the_order_of_its_keys) {
     struct range_under_test range;
     range_init(&range);
-    range.span.charges_guards = true;
+    range.span.rules.charges_guards = true;
     (void)run_put(&range, "k1", "v");
     (void)run_put(&range, "k3", "v");
     uint64_t version = range.next_ts;

@@ -269,7 +269,7 @@ Test(txn_group, member_has_a_row_of_a_few_kibibytes) {
 }
 
 Test(txn_group, entries_before_cluster_version_8_keep_their_limits) {
-    range.span.small_members = true;
+    range.span.rules.small_members = true;
     for (uint8_t form = 0; form < 4; form++) {
         group = (struct group){.id = form + 1};
         if (form == 0) add_to_many(&group, TXN_SMALL_MEMBER_OPS_MAX + 1)->ops[8].key = text("i");

@@ -116,7 +116,7 @@ Test(txn_journal, a_journal_begins_anew_over_a_deleted_counter) {
     cr_assert_eq(RUN(0, entry_of(5, "", false)).commit_ts, 100);
     cr_assert_eq(RUN(0, deletion).commit_ts, 101);
     cr_assert_eq(RUN(0, entry_of(6, "", false)).commit_ts, 102);
-    range.span.journals_follow_deletions = true;
+    range.span.rules.journals_follow_deletions = true;
     cr_assert_eq(RUN(0, deletion).commit_ts, 103);
     cr_assert_eq(RUN(0, entry_of(7, "", false)).commit_ts, 104);
     expect_entry(102, 0, "6 6 0 ");
@@ -216,7 +216,7 @@ Test(txn_journal, a_neighbours_lock_in_the_head_changes_no_outcome) {
         range.span.end = bound;
         cr_assert_eq(RUN(0, entry_of(1, "", true)).result, TXN_REFUSED_JOURNAL_BOUND);
         cr_assert_eq(RUN(20 + i, entry_of(1, "", true)).result, TXN_REFUSED_JOURNAL_BOUND);
-        range.span.unconfined = true;
+        range.span.rules.unconfined = true;
         cr_assert_eq(RUN(0, entry_of(1, "", true)).result, TXN_LOCKED, "as on nodes of 0.4.0");
         range.span = (struct txn_span){0};
         release(1 + i, 0);
@@ -230,7 +230,7 @@ Test(txn_journal, a_lock_does_not_reach_across_a_bound_that_has_cut_its_head) {
     cr_assert_eq(guard(0, name(800, 0), text("l")), TXN_DONE);
     cr_assert_eq(guard(0, name(800, 0), SLICE_EMPTY), TXN_DONE);
     cr_assert_not(txn_apply_split_cuts_journal(range.apply, &range.span, name(800, 0)));
-    range.span.unconfined = true;
+    range.span.rules.unconfined = true;
     cr_assert_eq(guard(0, name(800, 0), text("l")), TXN_LOCKED, "as on nodes of 0.4.0");
     cr_assert(txn_apply_split_cuts_journal(range.apply, &range.span, name(800, 0)));
     range.span = (struct txn_span){.end = name(900, 0)};

@@ -286,7 +286,8 @@ Test(txn_model, outcomes_and_state_do_not_depend_on_rounds) {
         prng_init(&prng, seed);
         range_init(&one);
         range_init(&two);
-        model.charges_guards = one.span.charges_guards = two.span.charges_guards = seed % 3 == 0;
+        model.charges_guards = one.span.rules.charges_guards = two.span.rules.charges_guards =
+            seed % 3 == 0;
         range_act_as_replica(&one);
         if (seed % 2 == 0) { /* so few that they run out in the middle of an interval */
             model.steps_max = (uint32_t)prng_between(&prng, 2, 2 * TXN_INTERVAL_STEPS + 6);

@@ -707,7 +707,7 @@ Test(txn_phases, empty_value_replaces_the_one_that_the_round_knew) {
 
 /* Else replicas whose rounds differ would refuse different commands. */
 Test(txn_phases, key_of_an_interval_counts_once_wherever_its_versions_are) {
-    range.span.charges_guards = true;
+    range.span.rules.charges_guards = true;
     txn_apply_set_steps_max(range.apply, 2 + TXN_INTERVAL_STEPS + 1);
     build_begin(&build, "");
     build_unchanged(&build, "a", "z", UINT64_MAX);

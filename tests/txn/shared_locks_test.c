@@ -171,7 +171,7 @@ Test(txn_shared, adds_that_are_held_back_are_bounded) {
 }
 
 Test(txn_shared, entries_before_cluster_version_8_hold_back_fewer_adds) {
-    range.span.small_members = true;
+    range.span.rules.small_members = true;
     fill_with_adds(TXN_SMALL_ESCROW_WEIGHT_MAX);
 }
 

@@ -120,7 +120,7 @@ Test(txn_version_guards, large_values_cost_steps_only_in_an_older_entry) {
     range.span.horizon_ts = 0;
     for (uint32_t i = 0; i < 6; i++) {
         range_end_round(&range);
-        range.span.charges_guards = i % 2;
+        range.span.rules.charges_guards = i % 2;
         guards[0] = point(kinds[i / 2], 0, newest_ts[0]);
         cr_assert_eq(run(1).result, i % 2 ? TXN_REFUSED_WORK : TXN_DONE, "case %u", i);
     }

@@ -58,8 +58,8 @@ static enum status look_for_attempts(struct member *member) {
 static enum status load(struct member *member, struct txn_overlay_key *stored) {
     enum status status = txn_overlay_load(&member->eval->apply->overlay, stored);
     if (status != STATUS_OK) return status;
-    size_t bytes_max = member->eval->span->small_members ? TXN_SMALL_MEMBER_READ_BYTES_MAX
-                                                         : TXN_MEMBER_READ_BYTES_MAX;
+    size_t bytes_max = member->eval->span->rules.small_members ? TXN_SMALL_MEMBER_READ_BYTES_MAX
+                                                               : TXN_MEMBER_READ_BYTES_MAX;
     member->eval->steps += stored->newest.value.len / TXN_STEP_BYTES;
     if (stored->newest.value.len > bytes_max) member->verdict.outcome.result = TXN_ENDED;
     return STATUS_OK;
@@ -235,7 +235,7 @@ static void keep_write(const struct member *member, uint32_t index) {
 /* Before cluster version 8, a share without operations counts as withdrawn. */
 static bool is_withdrawn(const struct member *member) {
     return member->command.op_count == 0 &&
-           (member->command.guard_count == 0 || member->eval->span->small_members);
+           (member->command.guard_count == 0 || member->eval->span->rules.small_members);
 }
 
 static enum status judge_member(struct member *member) {
@@ -246,7 +246,7 @@ static enum status judge_member(struct member *member) {
         member->verdict.outcome.result = TXN_LOCKED;
         return STATUS_OK;
     }
-    if (txn_member_fit_of(&member->command, eval->span->small_members) != TXN_MEMBER_FITS ||
+    if (txn_member_fit_of(&member->command, eval->span->rules.small_members) != TXN_MEMBER_FITS ||
         eval->steps > eval->apply->steps_max) {
         member->verdict.outcome.result = TXN_ENDED;
         return STATUS_OK;

@@ -135,7 +135,7 @@ struct txn_walk *txn_walk_new(const struct txn_walk_plan *plan) {
     struct txn_walk *walk = MEMORY_NEW(struct txn_walk);
     *walk = (struct txn_walk){.span = {.safe_point = plan->span->safe_point,
                                        .history_ts = plan->span->history_ts,
-                                       .charges_guards = plan->span->charges_guards},
+                                       .rules = plan->span->rules},
                               .commit_ts = plan->commit_ts,
                               .steps_max = plan->steps_max,
                               .share_work = min_u64(plan->steps_max, TXN_COMMAND_STEPS_MAX),
@@ -149,7 +149,7 @@ struct txn_walk *txn_walk_new(const struct txn_walk_plan *plan) {
         guard->key = arena_copy(&walk->arena, guard->key);
         guard->end = arena_copy(&walk->arena, guard->end);
     }
-    if (walk->span.charges_guards)
+    if (walk->span.rules.charges_guards)
         give_each_a_piece(walk);
     else
         cut_into_pieces(walk);
@@ -200,7 +200,7 @@ static bool pass_key(void *ctx, struct slice key, const struct mvcc_version *new
     const bool is_deleted = newest->kind == MVCC_DELETE;
     const uint64_t work = 1 + newest->value.len / TXN_STEP_BYTES;
     share->work += work;
-    if (walk->span.charges_guards && !(is_deleted && item->walked.deleted_are_free)) {
+    if (walk->span.rules.charges_guards && !(is_deleted && item->walked.deleted_are_free)) {
         item->steps += work;
         walk->steps += work;
     }

@@ -162,7 +162,7 @@ static bool follows_newest(const struct txn_overlay_key *counter) {
 static uint64_t previous_version(const struct txn_span *span, const struct txn_overlay_key *counter,
                                  uint64_t commit_ts) {
     if (!follows_newest(counter)) return commit_ts;
-    if (counter->newest.kind == MVCC_DELETE && !span->journals_follow_deletions) return 0;
+    if (counter->newest.kind == MVCC_DELETE && !span->rules.journals_follow_deletions) return 0;
     return counter->newest.commit_ts;
 }
 

@@ -56,7 +56,7 @@ void txn_escrow_choose(struct txn_evaluation *eval) {
 /* ---- accepting ---- */
 
 static bool has_room(const struct txn_span *span, const struct txn_adds *sums) {
-    if (span->small_members) return sums->weight < TXN_SMALL_ESCROW_WEIGHT_MAX;
+    if (span->rules.small_members) return sums->weight < TXN_SMALL_ESCROW_WEIGHT_MAX;
     return sums->count < TXN_ESCROWS_MAX && sums->weight < TXN_ESCROW_WEIGHT_MAX;
 }
 

@@ -28,7 +28,7 @@ static bool checked(const struct txn_evaluation *eval, bool found, const struct 
 
 /* After an unsafe recovery, the lock of a counter in an earlier range may stand for keys here. */
 static struct txn_lock_filter confine(const struct txn_span *span, struct txn_lock_filter filter) {
-    if (!span->unconfined) filter.counters_from = span->start;
+    if (!span->rules.unconfined) filter.counters_from = span->start;
     return filter;
 }
 
@@ -65,7 +65,8 @@ bool txn_span_locks_covering(const struct txn_evaluation *eval, struct slice key
 bool txn_span_locks_in_head(const struct txn_evaluation *eval, struct slice counter,
                             struct txn_lock *ret_lock) {
     const uint64_t ts = txn_command_first_ts(eval->command);
-    if (!eval->span->unconfined && txn_journal_is_cut(eval->span->end, counter, ts)) return false;
+    if (!eval->span->rules.unconfined && txn_journal_is_cut(eval->span->end, counter, ts))
+        return false;
     bool found =
         txn_locks_in_head(table_for_key(eval, counter), counter, ts, eval->arena, ret_lock);
     return checked(eval, found, ret_lock);
@@ -103,7 +104,7 @@ bool txn_apply_split_cuts_journal(struct txn_apply *apply, const struct txn_span
     struct arena arena = {0};
     struct txn_lock lock;
     bool cuts = txn_locks_heading(apply->all_locks, key, &own, &arena, &lock);
-    ASSERT(!cuts || span->unconfined || txn_span_contains(span, lock.key));
+    ASSERT(!cuts || span->rules.unconfined || txn_span_contains(span, lock.key));
     arena_done(&arena);
     return cuts;
 }
