@@ -54,7 +54,7 @@
  * Version 4 has the layout of version 3. Its FINISH and RELEASE have a budget of steps. Routers
  * send version 3, and the leader makes it version 4.
  *
- * Versions 5 and 6 are 2 and 4 with `knows_wide`. The leader makes them, from cluster version 7 on.
+ * Versions 5 and 6 are 2 and 4 with `knows_wide`. A leader logs no others.
  *
  * From cluster version 5 on, bit 7 of the phase marks a part of a group. Behind the phase it has:
  *
@@ -69,7 +69,7 @@
  * With `short_keys`, from cluster version 6 on, each key, end, anchor and `from` is a short key,
  * and the lists of other parts and transactions are folded (reserved/short_form.h).
  *
- * The leader sets bit 7 of the version from cluster version 5 on, and clears it before.
+ * The leader sets bit 7 of the version. Entries before cluster version 5 lack it.
  *
  * The fingerprint covers everything from offset 9 on, as it would be with long keys. A future
  * format version must keep encoding what version 1 can say in such a way that the fingerprint of it
@@ -619,23 +619,10 @@ void txn_command_stamp(uint8_t *encoded, size_t len, uint64_t commit_ts) {
         encoded[COMMIT_TS_OFFSET + i] = (uint8_t)(commit_ts >> (8 * i));
 }
 
-void txn_command_set_budgeted(uint8_t *encoded) {
-    if (version_in(encoded[0]) == COMMAND_FORMAT_PART)
-        encoded[0] = COMMAND_FORMAT_BUDGETED | (encoded[0] & FLAGS);
-}
-
-void txn_command_set_knows_wide(uint8_t *encoded) {
-    bool of_part = is_of_part(version_in(encoded[0]));
-    encoded[0] = (of_part ? COMMAND_FORMAT_WIDE_PART : COMMAND_FORMAT_WIDE) | (encoded[0] & FLAGS);
-}
-
-void txn_command_set_marks_plain(uint8_t *encoded, bool marks_plain) {
-    encoded[0] = (encoded[0] & (uint8_t)~FLAG_MARKS_PLAIN) | (marks_plain ? FLAG_MARKS_PLAIN : 0);
-}
-
-void txn_command_clear_unmarked(uint8_t *encoded) {
-    if (is_of_part(version_in(encoded[0])))
-        encoded[CONTENT_OFFSET] &= (uint8_t)~PHASE_FLAG_UNMARKED;
+void txn_command_set_newest_rules(uint8_t *encoded) {
+    uint8_t version =
+        is_of_part(version_in(encoded[0])) ? COMMAND_FORMAT_WIDE_PART : COMMAND_FORMAT_WIDE;
+    encoded[0] = version | (encoded[0] & FLAGS) | FLAG_MARKS_PLAIN;
 }
 
 uint64_t txn_command_commit_ts(struct slice encoded) {

@@ -184,14 +184,8 @@ enum status txn_command_walk(struct slice bytes, uint64_t *ret_commit_ts) MUST_C
 /* Of a command that can be decoded. False: it is no part. Else only phase, id and age are set. */
 bool txn_command_peek_part(struct slice bytes, struct txn_part *ret_part);
 void txn_command_stamp(uint8_t *encoded, size_t len, uint64_t commit_ts);
-/* Makes a part `budgeted`; other commands stay as they are. Once all replicas know that format. */
-void txn_command_set_budgeted(uint8_t *encoded);
-/* Sets `knows_wide` of a stamped command that is no part, or a budgeted one. */
-void txn_command_set_knows_wide(uint8_t *encoded);
-/* Sets or clears `marks_plain`. It may be set from cluster version 5 on. */
-void txn_command_set_marks_plain(uint8_t *encoded, bool marks_plain);
-/* Clears `unmarked` of a part, for a cluster before version 6; other commands stay as they are. */
-void txn_command_clear_unmarked(uint8_t *encoded);
+/* Sets `marks_plain` and `knows_wide`, and makes a part `budgeted` (rules.h). */
+void txn_command_set_newest_rules(uint8_t *encoded);
 uint64_t txn_command_commit_ts(struct slice encoded); /* of one that can be decoded */
 /* How many timestamps such a command takes. It is stamped with the last. */
 uint32_t txn_command_timestamps(struct slice encoded);

@@ -8,10 +8,10 @@
 #define FIRST_STATED_CLUSTER_VERSION 8U
 
 void range_entry_begin(struct buf *out, enum range_entry_kind kind, uint32_t cluster_version) {
-    bool states = cluster_version >= FIRST_STATED_CLUSTER_VERSION;
-    encode_u8(out, states ? RANGE_ENTRY_VERSION_WITH_CLUSTER : RANGE_ENTRY_VERSION);
+    cluster_version = max_u64(cluster_version, CLUSTER_VERSION_OLDEST);
+    encode_u8(out, RANGE_ENTRY_VERSION_WITH_CLUSTER);
     encode_u8(out, (uint8_t)kind);
-    if (states) encode_u8(out, (uint8_t)min_u64(cluster_version, CLUSTER_VERSION_NEWEST));
+    encode_u8(out, (uint8_t)min_u64(cluster_version, CLUSTER_VERSION_NEWEST));
 }
 
 void range_entry_begin_commands(struct buf *out, uint64_t span_version, uint32_t count) {

@@ -1,7 +1,7 @@
 /* Log entries of a range: what a proposal is made of. The bytes stay in logs and travel between
  * versions, so the format is versioned and fuzzed.
  *
- *   entry    := version u8 (1) ‖ kind u8 ‖ body
+ *   entry    := version u8 (1) ‖ kind u8 ‖ body                           only read
  *             | version u8 (2) ‖ kind u8 ‖ cluster version u8 ‖ body      since cluster version 8
  *   commands := span_version varint ‖ count varint ‖ command*             body of kind 1
  *   command  := length varint ‖ encoded txn_command, stamped
@@ -53,7 +53,8 @@ struct range_entry {
     struct decoder commands; /* for range_entry_next; borrows from the entry */
 };
 
-/* Begins an entry of any kind; its body follows. `cluster_version` may be unknown. */
+/* Begins an entry of any kind; its body follows. While `cluster_version` is unknown, the entry
+ * states the oldest that serves. */
 void range_entry_begin(struct buf *out, enum range_entry_kind kind, uint32_t cluster_version);
 /* Begins the body of an entry of commands. */
 void range_entry_begin_commands(struct buf *out, uint64_t span_version, uint32_t count);

@@ -222,10 +222,6 @@ static void move_to_proposed(struct range_replica *replica, uint32_t count, stru
 static uint32_t propose_entry(struct range_replica *replica, uint32_t count, uint64_t first_ts) {
     struct range_worker *worker = replica->worker;
     struct buf *entry = &worker->scratch;
-    bool budgeted = range_store_has(worker->store, FEATURE_WORK_BUDGETS);
-    bool marks_plain = range_store_has(worker->store, FEATURE_PLAIN_MARKS);
-    bool knows_unmarked = range_store_has(worker->store, FEATURE_UNMARKED_RELEASES);
-    bool knows_wide = range_store_has(worker->store, FEATURE_LEDGERS);
     uint32_t used = 0;
     buf_clear(entry);
     range_entry_begin(entry, RANGE_ENTRY_COMMANDS, range_store_version(worker->store));
@@ -236,10 +232,7 @@ static uint32_t propose_entry(struct range_replica *replica, uint32_t count, uin
         size_t at = range_entry_add(entry, pending->bytes);
         used += txn_command_timestamps(pending->bytes);
         txn_command_stamp(entry->data + at, pending->bytes.len, first_ts + used - 1);
-        if (budgeted) txn_command_set_budgeted(entry->data + at);
-        if (knows_wide) txn_command_set_knows_wide(entry->data + at);
-        txn_command_set_marks_plain(entry->data + at, marks_plain);
-        if (!knows_unmarked) txn_command_clear_unmarked(entry->data + at);
+        txn_command_set_newest_rules(entry->data + at);
     }
     struct payload *payload = payload_copy(slice_from_buf(entry));
     struct raft_log_id id;

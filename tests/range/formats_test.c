@@ -221,20 +221,21 @@ Test(range_formats, entries) {
     cr_assert_eq(check_entry(RAFT_ENTRY_CONF_CHANGE, SLICE_LITERAL("\177")), STATUS_CORRUPTION);
 }
 
-/* Until version 8 the bytes are those that the releases read. */
-Test(range_formats, an_entry_states_its_cluster_version_from_8_on) {
+Test(range_formats, an_entry_has_the_rules_of_the_cluster_version_that_it_states) {
     enum range_entry_kind kind;
     struct slice body;
-    for (uint32_t version = CLUSTER_VERSION_UNKNOWN; version <= 8; version++) {
-        struct buf out = {0};
-        range_entry_begin(&out, RANGE_ENTRY_SPLIT, version);
-        buf_append(&out, SLICE_LITERAL("body"));
-        const struct slice entry = solo_keep(&out);
-        cr_assert(slice_equal(entry, version < 8 ? SLICE_LITERAL("\1\2body")
-                                                 : SLICE_LITERAL("\2\2\10body")));
-        cr_assert_eq(range_entry_open(entry, &kind, &body), STATUS_OK);
+    struct buf out = {0};
+    range_entry_begin(&out, RANGE_ENTRY_SPLIT, CLUSTER_VERSION_UNKNOWN);
+    buf_append(&out, SLICE_LITERAL("body"));
+    const struct slice entries[] = {SLICE_LITERAL("\1\2body"), SLICE_LITERAL("\2\2\10body"),
+                                    SLICE_LITERAL("\2\2\11body"), SLICE_LITERAL("\2\2\12body")};
+    cr_assert(slice_equal(solo_keep(&out), entries[3]));
+    for (size_t i = 0; i < SOLO_COUNT(entries); i++) {
+        cr_assert_eq(range_entry_open(entries[i], &kind, &body), STATUS_OK);
         cr_assert(kind == RANGE_ENTRY_SPLIT && slice_equal(body, SLICE_LITERAL("body")));
-        cr_assert_eq(range_entry_rules(entry).unconfined, version < 8);
+        const struct txn_rules rules = range_entry_rules(entries[i]);
+        cr_assert(rules.unconfined == (i < 1) && rules.small_members == (i < 1));
+        cr_assert(rules.journals_follow_deletions == (i < 2) && rules.charges_guards == (i < 3));
     }
     const uint8_t later[] = {2, RANGE_ENTRY_SPLIT, CLUSTER_VERSION_NEWEST + 1};
     cr_assert_eq(check_entry(RAFT_ENTRY_NORMAL, slice_make(later, 3)), STATUS_UNSUPPORTED);

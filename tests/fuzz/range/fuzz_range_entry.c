@@ -44,9 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     ASSERT_CMP(entry.count, <=, RANGE_ENTRY_COMMANDS_MAX);
     struct range_entry walk = entry, again;
     struct buf bytes = {0};
-    bool is_confined = !range_entry_rules(slice_make(data, size)).unconfined;
-    range_entry_begin(&bytes, kind, is_confined ? CLUSTER_VERSION_NEWEST : CLUSTER_VERSION_UNKNOWN);
-    ASSERT(bytes.data[0] == data[0]);
+    range_entry_begin(&bytes, kind, CLUSTER_VERSION_NEWEST);
     range_entry_begin_commands(&bytes, entry.span_version, entry.count);
     for (uint32_t i = 0; i < entry.count; i++) {
         struct slice command = range_entry_next(&walk);

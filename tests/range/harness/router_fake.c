@@ -229,8 +229,13 @@ static void run_command(struct fake *fake, const struct fake_range *range,
     buf_assign(&encoded, request->command);
     fake->next_ts += txn_command_timestamps(request->command) - 1;
     txn_command_stamp(encoded.data, encoded.len, fake->next_ts++);
-    txn_command_set_budgeted(encoded.data);
     cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &fake->arena, &command), STATUS_OK);
+    struct txn_part budgeted;
+    if (command.part) {
+        budgeted = *command.part;
+        budgeted.budgeted = true;
+        command.part = &budgeted;
+    }
     enum txn_phase phase = command.part ? command.part->phase : TXN_PREWRITE;
     if ((fake->lacks_heartbeats && phase >= TXN_HEARTBEAT) ||
         (fake->lacks_groups && command.part && txn_part_is_of_group(command.part)) ||

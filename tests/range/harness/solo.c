@@ -403,6 +403,23 @@ void solo_propose(uint64_t range_id, struct slice entry) {
     payload_unref(payload);
 }
 
+uint64_t solo_propose_old(uint64_t range_id, struct slice command) {
+    const uint64_t commit_ts = solo.next_ts++;
+    struct buf entry = {0};
+    encode_u8(&entry, RANGE_ENTRY_VERSION);
+    encode_u8(&entry, RANGE_ENTRY_COMMANDS);
+    range_entry_begin_commands(&entry, solo_replica(range_id)->descriptor.epoch.span_version, 1);
+    size_t at = range_entry_add(&entry, command);
+    txn_command_stamp(entry.data + at, command.len, commit_ts);
+    solo.peers_held = true;
+    solo_propose(range_id, solo_keep(&entry));
+    solo_settle();
+    solo_depose(range_id);
+    solo.peers_held = false;
+    solo_elect(range_id);
+    return commit_ts;
+}
+
 void solo_safe_point(uint64_t range_id, uint64_t safe_point) {
     struct range_safe_point change = {.safe_point = safe_point};
     struct raft_log_id id;

@@ -101,7 +101,9 @@ void solo_message_of(uint64_t node, uint64_t range_id, struct raft_message messa
 void solo_beat(uint64_t node, struct range_beat beat);
 void solo_depose(uint64_t range_id); /* node 2 leads in the next term; settles */
 void solo_elect(uint64_t range_id);  /* the store does; settles */
-void solo_propose(uint64_t range_id, struct slice entry);     /* unchecked, into the leader's log */
+void solo_propose(uint64_t range_id, struct slice entry); /* unchecked, into the leader's log */
+/* Logs a write as the first releases did, and applies it in a later term. Returns its timestamp. */
+uint64_t solo_propose_old(uint64_t range_id, struct slice command);
 void solo_safe_point(uint64_t range_id, uint64_t safe_point); /* settles */
 void solo_migrate(uint64_t range_id);                         /* to the other worker; settles */
 

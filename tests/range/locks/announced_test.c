@@ -5,7 +5,6 @@
 static void start(void) {
     solo_init();
     solo_start();
-    range_store_set_version(solo.store, 5);
 }
 
 TestSuite(range_announced, .init = start, .fini = solo_done);
@@ -131,9 +130,10 @@ Test(range_announced, the_locks_of_another_part_stay) {
 Test(range_announced_upgrade, a_part_from_before_version_5_waits_for_its_plain_release,
      .init = solo_init, .fini = solo_done) {
     solo_start();
-    atomic_store(&solo.store->version, 4);
-    uint64_t commit_ts = prewrite(1, "a", "1");
-    range_store_set_version(solo.store, 5);
+    const struct txn_part part = part_of(1, TXN_PREWRITE, "a");
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = part.key, .value = SLICE_LITERAL("1")};
+    const struct txn_command old = {.op_count = 1, .ops = &op, .part = &part};
+    uint64_t commit_ts = solo_propose_old(SOLO_LEFT, solo_command(old).command);
     const struct range_reply *release = announce(commit_ts);
     solo_run_us(SOLO_TICK_US);
     SOLO_EXPECT(release, RANGE_REPLY_OK);

@@ -17,10 +17,9 @@ static struct cluster *cluster;
 static struct cluster_call *calls[32];
 static uint32_t call_count;
 
-static void start(uint32_t version) {
+static void start(void) {
     struct cluster_config config = cluster_config_default(1);
     config.retention_ms = 60000; /* timestamps follow the time */
-    if (version > 0) config.version = version;
     log_set_level(LOG_ERROR);
     cluster = cluster_new(&config);
     cr_assert_neq(cluster_wait_leader(cluster, 1), 0);
@@ -88,7 +87,7 @@ static struct cluster_call *get(void) {
 
 /* The transaction commits above all that this range had seen when the read came. */
 Test(range_lock_wait, plain_read_waits_for_earlier_escrows_alone) {
-    start(0);
+    start();
     uint64_t commit_ts = done_at(escrow(1)) + 1000;
     cluster_set_oracle(cluster, commit_ts + 1);
     struct cluster_call *read = get();
@@ -100,7 +99,7 @@ Test(range_lock_wait, plain_read_waits_for_earlier_escrows_alone) {
 }
 
 Test(range_lock_wait, escrows_do_not_overtake_a_write_that_waits) {
-    start(0);
+    start();
     uint64_t commit_ts = done_at(escrow(1));
     struct cluster_call *put = send_take(1, cluster_put(SLICE_LITERAL("k"), SLICE_LITERAL("7")));
     cr_assert_eq(escrow(2)->reply.code, RANGE_REPLY_LOCKED);
@@ -117,7 +116,7 @@ static void lock_in_turn(uint8_t id, struct txn_op *ops) {
 }
 
 Test(range_lock_wait, group_does_not_wait_for_ever_while_others_take_its_keys_in_turns) {
-    start(0);
+    start();
     struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = SLICE_LITERAL("k")},
                            {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("l")}};
     struct txn_part part = part_of(1, TXN_PREWRITE);
@@ -142,7 +141,7 @@ Test(range_lock_wait, group_does_not_wait_for_ever_while_others_take_its_keys_in
 
 /* They arrive in any order, and gather for few entries. */
 Test(range_lock_wait, write_meets_the_first_lock_of_its_own_entry) {
-    start(0);
+    start();
     struct txn_part part = part_of(1, TXN_PREWRITE);
     struct txn_op op = {.kind = TXN_OP_PUT, .key = part.key};
     uint64_t leader = cluster_leader(cluster, 1);
@@ -162,13 +161,8 @@ Test(range_lock_wait, write_meets_the_first_lock_of_its_own_entry) {
                   done_at(calls[i]) <= done_at(calls[15]));
 }
 
-Test(range_lock_wait, escrow_needs_all_nodes_to_know_it) {
-    start(3 - 1);
-    cr_assert_eq(escrow(0)->reply.code, RANGE_REPLY_UNAVAILABLE);
-}
-
 Test(range_lock_wait, interval_outlives_a_split_and_a_restart) {
-    start(0);
+    start();
     struct txn_part part = part_of(1, TXN_PREWRITE);
     struct txn_guard guard = {
         .kind = TXN_GUARD_UNCHANGED, .key = part.key, .end = SLICE_LITERAL("p")};
@@ -191,7 +185,7 @@ Test(range_lock_wait, interval_outlives_a_split_and_a_restart) {
 
 /* So that a router settles them side by side; the young one is left alone. */
 Test(range_lock_wait, old_locks_are_named_together) {
-    start(0);
+    start();
     for (uint8_t id = 1; id <= 20; id++)
         cr_assert_gt(done_at(escrow(id)), 0);
     cluster_run_us(cluster, SECOND);
@@ -215,7 +209,7 @@ static bool sweep_finds(uint64_t node, struct range_orphan_sweep *sweep) {
 }
 
 Test(range_lock_wait, second_sweep_of_the_leader_finds_a_lock_that_nobody_meets) {
-    start(0);
+    start();
     cr_assert_gt(done_at(escrow(1)), 0);
     cluster_run_us(cluster, SECOND);
     for (uint64_t node = 1; node <= 3; node++) {
@@ -242,22 +236,16 @@ static bool large_release_stops_early(void) {
 }
 
 Test(range_lock_wait, release_has_a_budget) {
-    start(0);
+    start();
     cr_assert(large_release_stops_early());
 }
 
-Test(range_lock_wait, budget_needs_all_nodes_to_know_it) {
-    start(3);
-    cr_assert_not(large_release_stops_early());
-}
-
-/* What an attempt hears after a put under its id, which a router has sent with this flag. */
-static enum txn_result attempt_after_a_put(bool marks_plain) {
+/* What an attempt hears after a put under its id. */
+static enum txn_result attempt_after_a_put(void) {
     struct slice id = SLICE_LITERAL("k");
     struct txn_op op = {.kind = TXN_OP_PUT, .key = id};
     struct txn_guard anchor = {.kind = TXN_GUARD_ANCHOR, .key = id};
-    const struct txn_command put = {
-        .request_id = id, .marks_plain = marks_plain, .op_count = 1, .ops = &op};
+    const struct txn_command put = {.request_id = id, .op_count = 1, .ops = &op};
     const struct txn_command attempt = {.request_id = id, .guard_count = 1, .guards = &anchor};
     cr_assert_gt(done_at(send_take(1, cluster_command(&put))), 0);
     const struct cluster_call *call = send_take(1, cluster_command(&attempt));
@@ -266,13 +254,8 @@ static enum txn_result attempt_after_a_put(bool marks_plain) {
 }
 
 Test(range_lock_wait, leader_marks_the_record_of_a_plain_write) {
-    start(5);
-    cr_assert_eq(attempt_after_a_put(false), TXN_REFUSED_REQUEST_ID_REUSED);
-}
-
-Test(range_lock_wait, no_record_is_marked_before_the_upgrade_is_final) {
-    start(4);
-    cr_assert_eq(attempt_after_a_put(true), TXN_DONE);
+    start();
+    cr_assert_eq(attempt_after_a_put(), TXN_REFUSED_REQUEST_ID_REUSED);
 }
 
 static void count_wait(void *ctx, const struct range_contention *wait) {
@@ -289,7 +272,7 @@ static uint32_t count_waits(void) {
 }
 
 Test(range_lock_wait, operators_see_who_waits) {
-    start(0);
+    start();
     cr_assert_gt(done_at(escrow(7)), 0);
     cr_assert_not(get()->done);
     cr_assert_eq(count_waits(), 1);
@@ -305,7 +288,7 @@ static struct cluster_call *lock_interval(struct txn_part part) {
 }
 
 Test(range_lock_wait, write_with_a_pass_does_not_go_on_to_wait_for_a_fence) {
-    start(6);
+    start();
     struct txn_part fence = part_of(2, TXN_PREWRITE);
     txn_id_make_fence(&fence.id);
     uint64_t commit_ts = done_at(escrow(1));
@@ -353,7 +336,7 @@ static void lower_fence(uint8_t number) {
 }
 
 Test(range_lock_wait, fence_yields_to_a_write_that_waits_within_it) {
-    start(0);
+    start();
     cr_assert_eq(raise_fence(1, "k", true), RANGE_REPLY_OK);
     struct cluster_call *write = send_take(1, cluster_put(SLICE_LITERAL("k"), SLICE_LITERAL("7")));
     cr_assert_eq(raise_fence(2, "k", true), RANGE_REPLY_LOCKED);
@@ -367,7 +350,7 @@ Test(range_lock_wait, fence_yields_to_a_write_that_waits_within_it) {
 }
 
 Test(range_lock_wait, fence_yields_for_a_moment_to_writes_that_were_woken) {
-    start(0);
+    start();
     struct txn_part fence = fence_part(1, TXN_PREWRITE);
     const struct range_claim claim = {.action = RANGE_CLAIM_AWAIT,
                                       .for_write = true,

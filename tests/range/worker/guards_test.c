@@ -123,7 +123,7 @@ Test(range_guards, a_restart_within_the_walk_begins_it_anew) {
 
 Test(range_guards, an_entry_before_cluster_version_10_is_refused_for_work) {
     const uint64_t filled_ts = fill();
-    atomic_store(&solo.store->version, feature_version(FEATURE_FREE_GUARDS) - 1);
     solo.disk_held = false;
+    solo_propose_old(SOLO_LEFT, guarded(filled_ts, NULL).command);
     expect_result(solo_ask(guarded(filled_ts, NULL)), TXN_REFUSED_WORK);
 }

@@ -52,7 +52,7 @@ Test(router_unmarked, a_node_of_an_older_release_gets_the_plain_steps) {
 SOLO_SUITE(range_unmarked);
 
 /* The result of a prewrite that comes behind the unmarked release of its part. */
-static enum txn_result prewrite_after_release(uint32_t cluster_version) {
+static enum txn_result prewrite_after_release(void) {
     struct txn_part part = {.phase = TXN_PREWRITE,
                             .id = {{1}},
                             .anchor = SLICE_LITERAL("z"),
@@ -60,7 +60,6 @@ static enum txn_result prewrite_after_release(uint32_t cluster_version) {
                             .from = SLICE_LITERAL("a")};
     struct txn_op op = {.kind = TXN_OP_PUT, .key = part.key, .value = SLICE_LITERAL("1")};
     solo_start();
-    atomic_store(&solo.store->version, cluster_version); /* its setter only raises it */
     const struct range_request prewrite =
         solo_command((struct txn_command){.op_count = 1, .ops = &op, .part = &part});
     part.commit_ts = solo_write(prewrite);
@@ -72,9 +71,5 @@ static enum txn_result prewrite_after_release(uint32_t cluster_version) {
 }
 
 Test(range_unmarked, nothing_is_left_of_the_part) {
-    cr_assert_eq(prewrite_after_release(6), TXN_DONE);
-}
-
-Test(range_unmarked, the_log_of_an_older_cluster_gets_a_plain_release) {
-    cr_assert_eq(prewrite_after_release(5), TXN_ENDED);
+    cr_assert_eq(prewrite_after_release(), TXN_DONE);
 }
