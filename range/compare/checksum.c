@@ -318,7 +318,8 @@ bool range_checksum_propose(struct range_replica *replica, uint64_t check_id,
     struct raft_log_id id;
     if (!range_replica_may_propose(replica)) return false;
     encode_u64(&body, check_id);
-    if (mode != RANGE_CHECKSUM_ALONE) encode_u8(&body, (uint8_t)mode);
+    ASSERT(mode != RANGE_CHECKSUM_ALONE);
+    encode_u8(&body, (uint8_t)mode);
     enum status status =
         range_admin_propose(replica, RANGE_ENTRY_CHECKSUM, slice_from_buf(&body), false, &id);
     buf_done(&body);

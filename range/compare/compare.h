@@ -11,7 +11,7 @@ struct range_checksum;
 
 /* Never renumbered: they are in logs. */
 enum range_checksum_mode {
-    RANGE_CHECKSUM_ALONE = 0, /* not written; no verdict follows */
+    RANGE_CHECKSUM_ALONE = 0, /* of an old entry without a mode; no verdict follows */
     RANGE_CHECKSUM_AT_ONCE,   /* for `admin check`, with a verdict (compare.h) */
     RANGE_CHECKSUM_PACED,     /* in the background, with a verdict */
 };

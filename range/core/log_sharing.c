@@ -23,8 +23,7 @@ static bool can_be_shared(const struct range_replica *replica, const struct raft
 /* A range that has its batches to itself would save no row. */
 static bool should_join(const struct range_replica *replica, bool has_company) {
     const struct raft_log *log = &replica->host.log;
-    return has_company && !log->tail.shared && log->last_index >= log->tail.join_index &&
-           range_store_has(replica->worker->store, FEATURE_SHARED_LOGS);
+    return has_company && !log->tail.shared && log->last_index >= log->tail.join_index;
 }
 
 void range_log_choose_rows(struct range_replica *replica, const struct raft_ready *ready,

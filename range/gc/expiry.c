@@ -122,7 +122,7 @@ void range_expiry_tick(struct range_worker *worker) {
     uint64_t period_us = worker->store->config.attempt_life_ms * 1000;
     if (period_us == 0 || worker->now_us < forgetting->expiry_us) return;
     if (range_store_restoring(worker->store)) return; /* a restore reads its records back */
-    if (range_store_has(worker->store, FEATURE_RECORD_EXPIRY) && !propose_some(worker)) return;
+    if (!propose_some(worker)) return;
     forgetting->expiry_round++;
     forgetting->expiry_us = worker->now_us + period_us;
 }

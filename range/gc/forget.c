@@ -182,9 +182,7 @@ void range_forget_detach(struct range_replica *replica) {
 /* False: the range takes nothing now; it hands its leadership over, or stands still for a merge. */
 static bool propose(struct range_replica *replica, const struct range_safe_point *change) {
     struct raft_log_id id;
-    struct range_safe_point entry = *change;
-    entry.summarizes = range_store_has(replica->worker->store, FEATURE_FORGOTTEN_SPANS);
-    if (range_safe_point_propose(replica, &entry, &id) != STATUS_OK) return false;
+    if (range_safe_point_propose(replica, change, &id) != STATUS_OK) return false;
     replica->forgetting->proposed_index = id.index;
     return true;
 }
@@ -277,8 +275,7 @@ static bool look_after(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
     if (retention_ts(worker) == 0) {
         enter_due(replica);
-    } else if (!range_replica_may_propose(replica) ||
-               !range_store_has(worker->store, FEATURE_SAFE_POINTS)) {
+    } else if (!range_replica_may_propose(replica)) {
         enter_busy(replica, RETRY_US);
     } else if (forgetting->proposed_index > replica->applied.applied.index ||
                replica->disk_reads[RANGE_DISK_SWEEP]) {

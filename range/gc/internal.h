@@ -46,8 +46,8 @@ void range_expiry_tick(struct range_worker *worker);
 struct range_safe_point {
     uint64_t safe_point, swept; /* 0: as they are */
     struct slice first, last;
-    bool summarizes; /* the range keeps a summary of what it removes, from this entry on */
-    bool flattens;   /* with `summarizes`: the summary gives up its keys */
+    bool summarizes; /* only decoded: false in entries before cluster version 6 */
+    bool flattens;   /* the summary gives up its keys */
     uint64_t floor;  /* replaces the summary's, if that is unknown; 0: none */
 };
 

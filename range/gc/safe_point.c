@@ -35,8 +35,8 @@ enum status range_safe_point_propose(struct range_replica *replica,
     encode_u64(&body, change->swept);
     encode_bytes(&body, change->first);
     encode_bytes(&body, change->last);
-    if (change->summarizes) encode_u8(&body, change->flattens ? FLATTENS : SUMMARIZES);
-    if (change->summarizes && change->floor > 0) encode_u64(&body, change->floor);
+    encode_u8(&body, change->flattens ? FLATTENS : SUMMARIZES);
+    if (change->floor > 0) encode_u64(&body, change->floor);
     enum status status =
         range_admin_propose(replica, RANGE_ENTRY_SAFE_POINT, slice_from_buf(&body), false, ret_id);
     buf_done(&body);

@@ -42,7 +42,7 @@ static void tidy_summary(struct range_replica *replica, struct slice prefix) {
     if (replica->life == RANGE_TOMBSTONE) {
         tidy_tombstone(replica);
     } else if (replica->life == RANGE_ACTIVE && range_replica_may_propose(replica)) {
-        const struct range_safe_point change = {.summarizes = true, .flattens = true};
+        const struct range_safe_point change = {.flattens = true};
         struct raft_log_id id;
         (void)!range_safe_point_propose(replica, &change, &id); /* the request is repeated */
     }

@@ -8,13 +8,12 @@
 #include "txn/request_record.h"
 
 enum import_kind {
-    IMPORT_MALFORMED,   /* or outside of the range */
-    IMPORT_ROWS,        /* rows or a seal, from a restore that runs alone */
-    IMPORT_SHARED_ROWS, /* rows from a claimant */
-    IMPORT_CLAIM,       /* a claimant without rows, which may seal */
-    IMPORT_TABLE_PART,  /* for this replica to stage; stage.c checks its rows */
-    IMPORT_TABLE,       /* installs a table that was staged */
-    IMPORT_INCREMENT,   /* for a standby */
+    IMPORT_MALFORMED,  /* or outside of the range */
+    IMPORT_ROWS,       /* rows, or the seal of a restore that runs alone */
+    IMPORT_CLAIM,      /* a claimant without rows, which may seal */
+    IMPORT_TABLE_PART, /* for this replica to stage; stage.c checks its rows */
+    IMPORT_TABLE,      /* installs a table that was staged */
+    IMPORT_INCREMENT,  /* for a standby */
 };
 
 /* ---- decoding and checking ---- */
@@ -26,21 +25,17 @@ static enum import_kind decode_import(const struct range_replica *replica, struc
     if (ret_import->table.number) return IMPORT_TABLE;
     if (!range_import_fits(replica, ret_import)) return IMPORT_MALFORMED;
     if (ret_import->is_increment) return IMPORT_INCREMENT;
-    if (!ret_import->claimant) return IMPORT_ROWS;
-    return ret_import->first_key.len > 0 ? IMPORT_SHARED_ROWS : IMPORT_CLAIM;
+    return ret_import->claimant && ret_import->first_key.len == 0 ? IMPORT_CLAIM : IMPORT_ROWS;
 }
 
 static enum status check_standby(const struct range_store *store, struct buf *text) {
-    if (range_store_role(store) == CLUSTER_STANDBY && range_store_has(store, FEATURE_STANDBYS))
-        return STATUS_OK;
+    if (range_store_role(store) == CLUSTER_STANDBY) return STATUS_OK;
     buf_printf(text, "this node does not know its cluster as a standby");
     return STATUS_UNAVAILABLE;
 }
 
-static enum status check_restore(const struct range_store *store, enum feature feature,
-                                 struct buf *text) {
-    if (range_store_role(store) != CLUSTER_STANDBY && range_store_restoring(store) &&
-        range_store_has(store, feature))
+static enum status check_restore(const struct range_store *store, struct buf *text) {
+    if (range_store_role(store) != CLUSTER_STANDBY && range_store_restoring(store))
         return STATUS_OK;
     buf_printf(text, "this node knows of no restore that is under way");
     return STATUS_UNAVAILABLE;
@@ -49,19 +44,7 @@ static enum status check_restore(const struct range_store *store, enum feature f
 /* UNAVAILABLE: as far as this node knows, its cluster takes no such import now. */
 static enum status check_cluster(const struct range_store *store, enum import_kind kind,
                                  struct buf *text) {
-    switch (kind) {
-    case IMPORT_INCREMENT:
-        return check_standby(store, text);
-    case IMPORT_SHARED_ROWS:
-    case IMPORT_CLAIM:
-    case IMPORT_TABLE_PART:
-    case IMPORT_TABLE:
-        return check_restore(store, FEATURE_STAGED_TABLES, text);
-    case IMPORT_ROWS:
-    case IMPORT_MALFORMED:
-        break;
-    }
-    return check_restore(store, FEATURE_BACKUPS, text);
+    return kind == IMPORT_INCREMENT ? check_standby(store, text) : check_restore(store, text);
 }
 
 static bool is_readable(const struct range_export_row *row, struct arena *arena) {
@@ -93,7 +76,6 @@ static enum status check_rows(enum import_kind kind, const struct range_import *
         buf_printf(text, "the imported rows are malformed, or lie outside of the range");
         return STATUS_INVALID;
     case IMPORT_ROWS:
-    case IMPORT_SHARED_ROWS:
     case IMPORT_INCREMENT:
         if (import->removes || are_readable(import->rows)) break;
         buf_printf(text, "the backup has rows that this release cannot read; upgrade the nodes");
@@ -131,7 +113,7 @@ static enum status propose(struct range_replica *replica, struct range_import im
     if (is_under_way(replica, hash, ret_id)) return STATUS_OK;
     struct buf seal = {0};
     if (import.seals && !import.is_increment) {
-        import.begins_history = range_store_has(worker->store, FEATURE_HISTORIES);
+        import.begins_history = true;
         range_import_encode(&seal, &import);
         bytes = slice_from_buf(&seal);
     }

@@ -181,7 +181,7 @@ bool range_unsafe_recovery_pending(const struct range_replica *replica);
 /* Whether the range still lists a replica on a fenced node. */
 bool range_unsafe_recovery_concerns(const struct range_replica *replica);
 /* The `history_ts` (formats/state.h) for a range that is recovered now: it was issued after the
- * lost nodes were fenced. It is 0 before cluster version 7. False: the oracle is being asked. */
+ * lost nodes were fenced. False: the oracle is being asked. */
 bool range_unsafe_recovery_history_ts(struct range_worker *worker, uint64_t *ret_ts);
 /* Whether it stays although `newer` has removed it: all replicas of that descriptor are lost. */
 bool range_unsafe_recovery_keeps(const struct range_replica *replica,

@@ -30,11 +30,10 @@ bool range_unsafe_recovery_history_ts(struct range_worker *worker, uint64_t *ret
         worker->fenced.count = count;
         worker->fenced.asked = worker->oracle.asked;
     }
-    bool is_named = range_store_has(worker->store, FEATURE_HISTORIES);
-    if (is_named && worker->oracle.newest_ask <= worker->fenced.asked) {
+    if (worker->oracle.newest_ask <= worker->fenced.asked) {
         worker->oracle.time_wanted = true;
         return false;
     }
-    *ret_ts = is_named ? worker->oracle.newest_ts : 0;
+    *ret_ts = worker->oracle.newest_ts;
     return true;
 }

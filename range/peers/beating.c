@@ -6,8 +6,7 @@
  *  B2  A node beats to the nodes that the descriptors of its replicas list.
  *  B3  It answers the beats of other nodes, too. Their descriptors may be newer or older, and a
  *      leader would leave a new learner behind whose node is silent.
- *  B4  Such an answer is an *echo*, which is not answered. So former peers fall silent. Before
- *      cluster version 6 it is a beat, and two nodes go on until one of them stops. */
+ *  B4  Such an answer is an *echo*, which is not answered. So former peers fall silent. */
 #include "range/peers/internal.h"
 
 static void list_targets(struct range_worker *worker, struct range_beat_targets *ret_targets) {
@@ -23,10 +22,9 @@ static void list_targets(struct range_worker *worker, struct range_beat_targets 
 static void send_beats(struct range_worker *worker, const struct range_beat_targets *targets) {
     uint64_t seed = worker->store->config.seed;
     const struct range_beat beat = {.incarnation = seed ? seed : 1, .worker = 0, .workers = 1};
-    bool echoes = range_store_has(worker->store, FEATURE_FEW_PEERS);
     for (uint32_t i = 0; i < targets->count; i++) {
         const struct range_beat_target *target = &targets->items[i];
-        range_outbox_add_beat(worker, target->node_id, &beat, echoes && !target->shares);
+        range_outbox_add_beat(worker, target->node_id, &beat, !target->shares);
     }
 }
 

@@ -54,8 +54,6 @@ enum status range_erase_list(struct range_store *store, struct slice prefix, str
 
 void range_erase_result(struct range_store *store, uint64_t id, struct buf *reply) {
     struct storage_erase_result result = storage_erase_result(store->engine, id);
-    if (result.phase == STORAGE_ERASE_NO_ROOM && !range_store_has(store, FEATURE_SLICED_ERASURES))
-        result.phase = STORAGE_ERASE_FAILED;
     range_erasure_result_encode(reply, &result);
 }
 

@@ -145,10 +145,8 @@ void range_maintenance_take(struct range_worker *worker, struct slice bytes) {
     }
     struct range_replica *replica = range_worker_find(worker, request.range_id);
     if (!replica || replica->life != RANGE_ACTIVE) return;
-    bool finalized = range_store_has(worker->store, FEATURE_COMPARISONS);
     if (request.kind == RANGE_MAINTAIN_CHECKSUM) /* refused: the command asks again */
-        (void)range_checksum_propose(replica, request.check_id,
-                                     finalized ? RANGE_CHECKSUM_AT_ONCE : RANGE_CHECKSUM_ALONE);
+        (void)range_checksum_propose(replica, request.check_id, RANGE_CHECKSUM_AT_ONCE);
     else if (request.kind == RANGE_MAINTAIN_DISCARD)
         range_unsafe_recovery_discard(replica, &request);
     else

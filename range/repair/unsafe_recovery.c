@@ -68,13 +68,11 @@ static void propose_epoch(struct range_replica *replica, const struct range_main
         (replica->descriptor.joint || !range_ids_take(replica->worker->store, &rest_id)))
         return;
     encode_u64(&body, request->floor);
-    if (rest_id != 0 || history_ts != 0) {
-        encode_varint(&body, rest_id);
-        encode_bytes(&body, request->start);
-        encode_bytes(&body, request->end);
-    }
-    if (range_store_has(replica->worker->store, FEATURE_FORGOTTEN_SPANS)) encode_u8(&body, 1);
-    if (history_ts != 0) encode_u64(&body, history_ts);
+    encode_varint(&body, rest_id);
+    encode_bytes(&body, request->start);
+    encode_bytes(&body, request->end);
+    encode_u8(&body, 1);
+    encode_u64(&body, history_ts);
     range_propose_only_above(replica, history_ts);
     (void)!range_admin_propose(replica, RANGE_ENTRY_RAISE_EPOCH, slice_from_buf(&body), true, &id);
     buf_done(&body);

@@ -65,9 +65,6 @@ static void create(struct range_worker *worker, const struct range_descriptor *d
     if (!take_span(worker, descriptor)) return;
     /* Unsafe recovery creates ranges over keys that a removed replica may have had here. */
     txn_apply_forget(worker->apply.txn);
-    if (replaces && state->history_ts == 0 &&
-        range_store_has(worker->store, FEATURE_FORGOTTEN_SPANS))
-        range_forgotten_keep(&state->forgotten, UINT64_MAX); /* see gc/safe_point.c */
     struct range_creation creation = {
         .replica = range_replica_new(worker, &record),
         .hard_state = {.term = RANGE_INITIAL_TERM, .commit = RANGE_INITIAL_INDEX}};

@@ -56,8 +56,7 @@ static bool put(struct range_replica *replica, uint64_t deletion_ts, struct stor
 void range_size_remember(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
     if (replica->life != RANGE_ACTIVE || worker->sizes->replica == replica ||
-        replica->size->measure.unreadable || worker->room.room != RANGE_ROOM_ROOMY ||
-        !range_store_has(worker->store, FEATURE_STORED_MEASURES))
+        replica->size->measure.unreadable || worker->room.room != RANGE_ROOM_ROOMY)
         return;
     struct storage_batch *batch = storage_batch_new(worker->store->engine);
     enum status status = STATUS_OK;

@@ -139,8 +139,7 @@ void range_compact(struct range_replica *replica, struct storage_batch *batch) {
     cut(replica, batch, target);
 }
 
-/* ---- between apply rounds ----
- * Only from cluster version 8 on, since the state changes in its truncation alone. */
+/* ---- between apply rounds ---- */
 
 static uint64_t cut_applied(struct range_replica *replica, struct storage_batch *batch,
                             uint64_t target) {
@@ -164,8 +163,7 @@ uint64_t range_compact_applied(struct range_replica *replica, struct storage_bat
 
 uint64_t range_compact_to(struct range_replica *replica, uint64_t target) {
     struct range_store *store = replica->worker->store;
-    if (target <= replica->applied.truncated.index || !range_store_has(store, FEATURE_ERASURES))
-        return 0;
+    if (target <= replica->applied.truncated.index) return 0;
     struct storage_batch *batch = storage_batch_new(store->engine);
     const uint64_t count = cut_applied(replica, batch, target);
     enum status status = storage_write(store->engine, batch, STORAGE_BUFFERED);

@@ -145,7 +145,6 @@ struct range_snapshot_reader {
     struct buf start, end; /* of the range */
     uint64_t range_id, snapshot_id;
     uint32_t chunk_bytes;              /* a chunk ends with the record that reaches it */
-    bool short_keys;                   /* every node reads them; set before the first chunk */
     struct buf short_key;              /* scratch */
     struct storage_iterator *iterator; /* over family_at; NULL: not begun */
     uint32_t family_at;

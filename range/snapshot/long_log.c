@@ -24,10 +24,8 @@ static uint64_t entry_work(const struct range_replica *replica) {
     return (replica->log_bytes / max_u64(count_entries(replica), 1)) + RANGE_WORK_PER_COMMAND;
 }
 
-/* An idle range must be able to cut its log again, as for an erasure. */
 bool range_long_log_is_on(const struct range_store *store) {
-    return store->room.long_logs && range_store_has(store, FEATURE_ERASURES) &&
-           !range_store_restoring(store);
+    return store->room.long_logs && !range_store_restoring(store);
 }
 
 bool range_long_log_lacks_room(const struct range_store *store) {

@@ -4,8 +4,8 @@
  * range's spans must then read back with that hash, so a row too many counts like a missing one.
  * Otherwise the engine installs the staged tables again, on top of whatever hid them.
  *
- * After a crash, the engine finishes the installation while it opens. From cluster version 7, the
- * installation's batch has the hash, and a start that finds it reads the range back too:
+ * After a crash, the engine finishes the installation while it opens. The installation's batch
+ * has the hash, and a start that finds it reads the range back too:
  *
  *   STORAGE_META, key 0x00 ‖ 'u' ‖ range id (8, BE):  hash u64 */
 #include "range/snapshot/internal.h"
@@ -108,8 +108,7 @@ static enum status read_back(void *ctx) {
 
 enum status range_snapshot_install_checked(struct range_snapshot_receive *receive) {
     const struct range_store *store = receive->worker->store;
-    bool stores_hash = range_store_has(store, FEATURE_SNAPSHOT_HASHES);
-    if (stores_hash) put_hash(receive);
+    put_hash(receive);
     /* No compaction may drop a new row before it is read back. One that runs already has only older
      * tables. The replica names its safe point again once it is active. */
     storage_set_safe_point(store->engine, slice_from_buf(&receive->descriptor.start),
@@ -117,6 +116,6 @@ enum status range_snapshot_install_checked(struct range_snapshot_receive *receiv
                            (struct storage_safe_point){0});
     storage_ingest_set_check(receive->writer.ingest, read_back, receive);
     enum status status = storage_ingest_install(receive->writer.ingest, receive->batch);
-    if (status == STATUS_OK && stores_hash) status = delete_hash(store->engine, receive->range_id);
+    if (status == STATUS_OK) status = delete_hash(store->engine, receive->range_id);
     return status;
 }

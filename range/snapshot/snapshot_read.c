@@ -69,7 +69,7 @@ static size_t take_record(struct range_snapshot_reader *reader) {
     enum storage_family family = families[reader->family_at];
     struct slice key = storage_iterator_key(reader->iterator);
     struct slice value = storage_iterator_value(reader->iterator);
-    if (reader->short_keys && storage_key_has_run(family, key)) {
+    if (storage_key_has_run(family, key)) {
         storage_key_shorten(family, key, &reader->short_key);
         range_snapshot_encode_short_record(&reader->records, family,
                                            slice_from_buf(&reader->short_key), value);

@@ -220,7 +220,6 @@ static struct snapshot_send *cut_new(struct range_replica *replica,
     range_snapshot_reader_init(
         &send->reader, worker->store->engine, &replica->descriptor, send->snapshot_id,
         range_limit(worker->store->config.snapshot_chunk_bytes, RANGE_SNAPSHOT_CHUNK_BYTES));
-    send->reader.short_keys = range_store_has(worker->store, FEATURE_SHORT_KEYS);
     send->state = replica->applied; /* R1: what the engine holds */
     send->conf = replica->conf;
     send->range_state = replica->range_state;

@@ -101,7 +101,6 @@ void range_cohesion_look(struct range_replica *replica) {
         window->parted_bytes > window->bytes / (was ? END_PARTED_DIVISOR : BEGIN_PARTED_DIVISOR);
     if (is == was)
         begin_window(replica);
-    else if (range_replica_may_propose(replica) &&
-             range_store_has(replica->worker->store, FEATURE_SPLIT_COSTS))
+    else if (range_replica_may_propose(replica))
         propose(replica, is);
 }

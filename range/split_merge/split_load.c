@@ -56,9 +56,8 @@ static void cut(struct range_replica *replica, const struct range_heat_verdict *
 
 static void judge(struct range_replica *replica, const struct range_heat_verdict *verdict) {
     const struct range_store *store = replica->worker->store;
-    replica->figures.whole_despite_load = verdict->cut && verdict->cohesive &&
-                                          store->config.weighs_load_splits &&
-                                          range_store_has(store, FEATURE_SPLIT_COSTS);
+    replica->figures.whole_despite_load =
+        verdict->cut && verdict->cohesive && store->config.weighs_load_splits;
     replica->figures.hot_key = verdict->single;
     if (!replica->figures.whole_despite_load) cut(replica, verdict);
     range_heat_forget(replica); /* and it is looked at for as long as before */
@@ -73,20 +72,13 @@ static void sample_writes(struct range_replica *replica) {
     buf_done(&whole_key);
 }
 
-/* Until placement hears of extra work, it would merge again what that has split. */
-static uint64_t load_per_s(const struct range_replica *replica) {
-    return range_store_has(replica->worker->store, FEATURE_WORK_REPORTS)
-               ? range_rates_work_per_s(replica)
-               : range_rates_operations_per_s(replica);
-}
-
 uint64_t range_store_split_operations_per_s(const struct range_store *store) {
     return store->config.split_operations_per_s;
 }
 
 void range_split_load_look(struct range_replica *replica) {
     uint64_t most = replica->worker->store->config.split_operations_per_s;
-    if (most == 0 || !replica->leads || load_per_s(replica) < most) {
+    if (most == 0 || !replica->leads || range_rates_work_per_s(replica) < most) {
         range_heat_forget(replica);
         replica->figures.hot_key = false;
         replica->figures.whole_despite_load = false;

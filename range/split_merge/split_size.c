@@ -4,7 +4,7 @@
  * A cohesive range (cohesion.c) is not split before it has reached its own, larger limit.
  *
  * A cut turns writes that add to the group's counter and insert a row into transactions over two
- * ranges. Routers merge those from cluster version 5 on, so no group is cut before.
+ * ranges. Routers merge those.
  *
  * The reserved keys are one group, too. While the cluster spreads them, it is cut as soon as its
  * range has split_bytes; otherwise never. */
@@ -34,8 +34,6 @@ static const char *objection(const struct range_replica *replica,
     if (!range_may_begin_at(replica->worker->store, slice_from_buf(&measure->between_keys.key)))
         return "the rows of leases, holds and idempotency keys are split only after `flotilla "
                "admin settings set spread-leases on`";
-    if (!range_store_has(replica->worker->store, FEATURE_SPLITS_IN_GROUPS))
-        return "a group of keys is split only after `flotilla admin upgrade finalize`";
     return NULL;
 }
 

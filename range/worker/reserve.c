@@ -6,9 +6,8 @@
  * leader with a larger disk would write on until its followers drop its entries (room.c), and then
  * no deletion could commit either. Likewise, a deletion needs a majority that still takes them.
  *
- * So a node that is short of room says so to the nodes that share its ranges, again and again, from
- * cluster version 6 on. When the notices stop, it has room again, or is gone. A lost notice costs
- * only space. */
+ * So a node that is short of room says so to the nodes that share its ranges, again and again. When
+ * the notices stop, it has room again, or is gone. A lost notice costs only space. */
 #include "range/worker/reserve.h"
 
 #include <inttypes.h>
@@ -103,7 +102,7 @@ void range_reserve_tick(struct range_worker *worker) {
     const bool tells = worker->room.room != RANGE_ROOM_ROOMY;
     const bool hears =
         worker->room.reserve && worker->now_us < worker->room.reserve->short_until_us;
-    if (!(tells || hears) || !range_store_has(worker->store, FEATURE_FITNESS)) return;
+    if (!tells && !hears) return;
     struct range_reserve *reserve = reserve_of(worker);
     uint64_t *due_us = tells ? &reserve->notice_us : &reserve->look_us;
     if (worker->now_us < *due_us) return;

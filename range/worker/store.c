@@ -6,6 +6,7 @@
 #include "range/deadlines.h"
 #include "range/store.h"
 #include "storage/engine_impl.h"
+#include "storage/short_keys.h"
 #include "storage/view.h"
 #include "txn/newest_cache.h"
 
@@ -55,6 +56,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     struct range_store *store = allocate();
     store->config = *config;
     range_store_set_settings(store, SLICE_EMPTY);
+    storage_allow_short_keys(engine);
     store->engine = engine;
     store->cached = storage_cache_only_new(engine);
     store->counter_cache =

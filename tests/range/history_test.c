@@ -175,8 +175,8 @@ Test(range_history, another_worker_waits_for_a_sync_of_its_own) {
 
 Test(range_history, the_engine_hears_nothing_while_the_range_is_hashed) {
     solo_start();
-    range_checksum_propose(solo_replica(SOLO_MIDDLE), 1, RANGE_CHECKSUM_ALONE);
-    range_checksum_propose(solo_replica(SOLO_RIGHT), 2, RANGE_CHECKSUM_ALONE);
+    range_checksum_propose(solo_replica(SOLO_MIDDLE), 1, RANGE_CHECKSUM_AT_ONCE);
+    range_checksum_propose(solo_replica(SOLO_RIGHT), 2, RANGE_CHECKSUM_AT_ONCE);
     solo_safe_point(SOLO_MIDDLE, 50);
     sync_and_tick();
     cr_assert_eq(told.calls, 0);
@@ -437,7 +437,7 @@ Test(range_history, a_safe_point_whose_entry_was_refused_is_proposed_again) {
 
 Test(range_history, a_check_holds_the_safe_point_of_keys_that_were_split_off) {
     solo_start();
-    range_checksum_propose(solo_replica(SOLO_MIDDLE), 1, RANGE_CHECKSUM_ALONE);
+    range_checksum_propose(solo_replica(SOLO_MIDDLE), 1, RANGE_CHECKSUM_AT_ONCE);
     solo_settle();
     const struct range_reply *split = solo_ask((struct range_request){
         .kind = RANGE_SPLIT, .range_id = SOLO_MIDDLE, .split_key = SLICE_LITERAL("k")});

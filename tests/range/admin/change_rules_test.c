@@ -610,3 +610,10 @@ Test(range_change_rules, no_keys_are_ceded_in_a_joint_configuration) {
         cr_assert_eq(script_last_index(replica), last + !joint);
     }
 }
+
+Test(range_change_rules, a_recovery_of_cluster_version_6_makes_the_floor_of_the_summary_unknown) {
+    struct range_replica *leader = script_leader(2, "c", "t");
+    script_commit(leader, RANGE_ENTRY_RAISE_EPOCH, BYTES(20, 0, 0, 0, 0, 0, 0, 0, 1));
+    cr_assert_eq(leader->range_state.forgotten.floor, UINT64_MAX);
+    cr_assert_eq(leader->range_state.history_ts, 0);
+}

@@ -148,22 +148,15 @@ static int64_t beats_in_a_second(struct cluster *cluster) {
     return atomic_load(&metric_range_beats_sent_total.value) - before;
 }
 
-/* The nodes learn of the finalization one by one, and nobody is suspected meanwhile. */
-Test(range_members, former_peers_fall_silent_once_the_upgrade_is_finalized) {
+Test(range_members, former_peers_fall_silent) {
     enum { FORMER = 4, BEATS_PER_PAIR = 2 * 20 };
     struct cluster_config config = cluster_config_default(32);
-    config.version = 5;
     config.workers = 2;
     struct cluster *cluster = five_nodes_as(config);
     change(cluster, RANGE_ADD_LEARNER, FORMER);
     cr_assert(cluster_converge(cluster, 2 * SECOND));
     change(cluster, RANGE_REMOVE, FORMER);
-    cluster_run_us(cluster, RANGE_PEERS_REVIEW_US + SECOND);
-    cr_assert_eq(beats_in_a_second(cluster), 6 * BEATS_PER_PAIR);
-    for (uint64_t node = 1; node <= FORMER; node++) {
-        range_store_set_version(cluster_store(cluster, node), 6);
-        cluster_run_us(cluster, SECOND / 2);
-    }
+    cluster_run_us(cluster, RANGE_PEERS_REVIEW_US + 3 * SECOND);
     cr_assert_eq(beats_in_a_second(cluster), 3 * BEATS_PER_PAIR);
     cr_assert_eq(atomic_load(&metric_range_nodes_suspected_total.value), 0);
     cluster_free(cluster);

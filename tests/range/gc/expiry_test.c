@@ -67,18 +67,6 @@ Test(range_expiry, records_of_an_idle_range_go_after_a_restart_and_then_it_rests
     cr_assert_eq(last_index(), index);
 }
 
-Test(range_expiry, nothing_expires_until_the_upgrade_is_finalised) {
-    start();
-    atomic_store(&solo.store->version, 4);
-    cr_assert_not(add_again());
-    uint64_t index = last_index();
-    solo_run_us(2 * WINDOW_US);
-    cr_assert_eq(last_index(), index);
-    range_store_set_version(solo.store, 5);
-    solo_run_us(2 * WINDOW_US);
-    cr_assert_not(has_records());
-}
-
 Test(range_expiry, the_setting_overrides_the_flag_also_before_a_restarted_node_hears_it) {
     struct buf list = {0};
     settings_list_add(&list, SLICE_LITERAL("request-window"), SLICE_LITERAL("1h"));

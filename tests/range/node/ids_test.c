@@ -47,16 +47,3 @@ Test(range_ids, a_stock_has_an_end) {
     cr_assert_eq(take_all(store, &last), RANGE_ID_BATCHES_MAX);
     cluster_free(cluster);
 }
-
-/* Who sends what another node cannot read stops that node. */
-Test(range_ids, the_clusters_version_never_goes_back) {
-    struct cluster_config config = cluster_config_default(3);
-    config.version = CLUSTER_VERSION_FIRST;
-    struct cluster *cluster = cluster_new(&config);
-    struct range_store *store = cluster_store(cluster, 1);
-    cr_assert_eq(range_store_version(store), CLUSTER_VERSION_FIRST);
-    range_store_set_version(store, 2);
-    range_store_set_version(store, CLUSTER_VERSION_FIRST);
-    cr_assert_eq(range_store_version(store), 2);
-    cluster_free(cluster);
-}

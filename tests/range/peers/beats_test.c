@@ -80,16 +80,6 @@ Test(range_beats, an_outsider_gets_echoes_while_it_beats_and_is_then_forgotten) 
     cr_assert_eq(atomic_load(&metric_range_nodes_suspected_total.value), suspected);
 }
 
-Test(range_beats, no_echo_leaves_before_cluster_version_6) {
-    start(1);
-    atomic_store(&solo.store->version, 5);
-    cr_assert_eq(hear_outsider(false, 10), 10);
-    cr_assert_eq(solo.peers[OUTSIDER].echoes, 0);
-    range_store_set_version(solo.store, 6);
-    cr_assert_eq(hear_outsider(false, 10), 10);
-    cr_assert_eq(solo.peers[OUTSIDER].echoes, 10);
-}
-
 Test(range_beats, a_node_that_has_lost_its_replicas_stops_beating) {
     start(1);
     for (uint64_t range_id = SOLO_LEFT; range_id <= SOLO_RIGHT; range_id++)

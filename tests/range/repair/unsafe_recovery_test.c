@@ -16,7 +16,6 @@
 static struct cluster *cluster;
 static uint64_t lost_ids[NODES_MAX];
 static uint32_t node_count = 4;
-static uint32_t version = CLUSTER_VERSION_NEWEST;
 static struct range_unsafe_loss loss;
 static struct range_survivors survivors;
 static struct range_unsafe_step *steps;
@@ -41,7 +40,6 @@ static void start(uint64_t seed) {
     log_set_level(LOG_NONE);
     config.nodes = node_count;
     config.replicas = 3;
-    config.version = version;
     config.ranges = 2;
     config.workers = 1 + seed % 2;
     config.quiesce_ticks = 15;
@@ -142,16 +140,6 @@ Test(range_unsafe, a_new_history_begins_above_the_lost_one) {
     cluster_start(cluster, 2);
     recover();
     cr_assert_gt(replica_on(2, 1)->range_state.history_ts, lost_ts);
-    finish(1);
-}
-
-Test(range_unsafe, before_version_7_no_watch_outlasts_the_retention_across_a_recovery) {
-    version = 6;
-    start(1);
-    lose_all_but(2);
-    recover();
-    cr_assert_eq(replica_on(2, 1)->range_state.forgotten.floor, UINT64_MAX);
-    cr_assert_eq(replica_on(2, 1)->range_state.history_ts, 0);
     finish(1);
 }
 

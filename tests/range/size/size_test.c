@@ -100,14 +100,13 @@ Test(range_size, a_group_is_cut_at_twice_that_and_a_crumb_is_not_cut_off) {
     cr_assert(is_cut_in("d/1/006"), "%s", end_soon());
 }
 
-Test(range_size, a_group_with_a_hot_add_is_cut_once_the_upgrade_is_finalized) {
+Test(range_size, a_group_with_a_hot_add_is_cut_once_the_node_is_informed) {
     lead(SPLIT_BYTES);
-    solo.store->version = 5 - 1;
+    solo.store->is_informed = false;
     add("d/1/exposure", 50);
     write_rows((struct rows){"d/1/", 0, 130, KIB});
     cr_assert_str_eq(end_soon(), "t");
-    cr_assert(solo_status(RANGE).oversized);
-    range_store_set_version(solo.store, 5);
+    range_store_set_informed(solo.store);
     cr_assert(is_cut_in("d/1/"));
     cr_assert_not(solo_status(RANGE).oversized);
 }
@@ -174,16 +173,6 @@ Test(range_size, a_measure_and_its_cuts_outlive_a_restart) {
     cr_assert_eq(surveyed_in(5 * SECOND_US), 0);
     solo.store->config.split_bytes = 60 * SPLIT_BYTES;
     cr_assert(is_cut_in("d/1/02"), "%s", end_soon());
-}
-
-Test(range_size, nothing_is_stored_before_the_upgrade_is_finalized) {
-    struct buf row = {0};
-    solo.store->version = 7 - 1;
-    lead(0);
-    write_rows((struct rows){"d", 0, 4, KIB});
-    script_pass(SECOND_US);
-    cr_assert_eq(raft_log_get_state(&script_find(RANGE)->host.log, RAFT_LOG_MEASURE, &row),
-                 STATUS_NOT_FOUND);
 }
 
 Test(range_size, a_restart_knows_that_no_key_was_deleted_and_misses_no_deletion) {

@@ -712,11 +712,10 @@ Test(range_snapshots, end_the_wait_for_what_they_may_have_a_part_of) {
 }
 
 /* Of a snapshot with 50 keys that begin with 4,000 bytes 0xff. */
-static int64_t bytes_sent_for_runs(uint32_t version) {
+static int64_t bytes_sent_for_runs(void) {
     struct cluster_config config = small_logs(21);
     uint64_t straggler = 0;
     uint8_t key[4001];
-    config.version = version;
     struct cluster *cluster = with_straggler(&config, 1, &straggler);
     memset(key, 0xff, sizeof(key));
     for (key[4000] = 0; key[4000] < 50; key[4000]++) {
@@ -733,7 +732,6 @@ static int64_t bytes_sent_for_runs(uint32_t version) {
     return metric_range_snapshot_bytes_sent_total.value - before;
 }
 
-Test(range_snapshots, carry_short_keys_once_every_node_reads_them) {
-    cr_assert_gt(bytes_sent_for_runs(5), 50 * 4000);
-    cr_assert_lt(bytes_sent_for_runs(6), 50 * 4000 / 2);
+Test(range_snapshots, carry_short_keys) {
+    cr_assert_lt(bytes_sent_for_runs(), 50 * 4000 / 2);
 }

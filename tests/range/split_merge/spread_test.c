@@ -26,14 +26,11 @@ static struct range_request put(struct slice key, size_t value_bytes) {
 
 /* ---- splits ---- */
 
-Test(range_spread, a_split_needs_the_setting_and_the_cluster_version) {
+Test(range_spread, a_split_needs_the_setting) {
     solo.session.reads_reasons = true;
     solo_start();
     SOLO_EXPECT(split_at(reserved("t")), RANGE_REPLY_INVALID);
     solo.store->settings.spread_leases = true;
-    solo.store->version = 5;
-    SOLO_EXPECT(split_at(reserved("t")), RANGE_REPLY_INVALID);
-    solo.store->version = 6;
     SOLO_EXPECT(split_at(reserved("C")), RANGE_REPLY_INVALID);
     SOLO_EXPECT(split_at(S(solo_text('z', TXN_KEY_BYTES_MAX + 1))), RANGE_REPLY_INVALID);
     static const uint8_t longest[TXN_RESERVED_NAME_BYTES_MAX] = {'t'};

@@ -9,10 +9,9 @@
 
 static struct cluster *cluster;
 
-static void start(uint32_t version, uint64_t retention_ms) {
+static void start(uint64_t retention_ms) {
     struct cluster_config config = cluster_config_default(5);
     config.workers = 2;
-    config.version = version;
     config.retention_ms = retention_ms;
     log_set_level(LOG_NONE);
     cluster = cluster_new(&config);
@@ -54,7 +53,7 @@ static enum range_reply_code ask(enum txn_op_kind kind) {
 
 Test(range_reserve, only_deletions_use_its_upper_half_and_nothing_its_end) {
     struct buf value = {0};
-    start(CLUSTER_VERSION_NEWEST, 0);
+    start(0);
     cr_assert_eq(ask(TXN_OP_PUT), RANGE_REPLY_OK);
     set_all(RANGE_ROOM_SCARCE);
     cr_assert_eq(ask(TXN_OP_PUT), RANGE_REPLY_UNAVAILABLE);
@@ -75,7 +74,7 @@ static void spare_everywhere(uint64_t bytes) {
 }
 
 Test(range_reserve, very_full_disks_take_a_ration_of_deletions_in_each_retention) {
-    start(CLUSTER_VERSION_NEWEST, 1000);
+    start(1000);
     uint64_t ts = cluster_lock(cluster, 1, SLICE_LITERAL("locked"));
     spare_everywhere(4000);
     set_all(RANGE_ROOM_NONE);
@@ -92,7 +91,7 @@ Test(range_reserve, very_full_disks_take_a_ration_of_deletions_in_each_retention
 }
 
 Test(range_reserve, a_very_full_follower_takes_deletions_and_no_data) {
-    start(CLUSTER_VERSION_NEWEST, 0);
+    start(0);
     spare_everywhere(1000000);
     set_room((cluster_leader(cluster, 1) % 3) + 1, RANGE_ROOM_NONE);
     cluster_run_us(cluster, SECOND);
@@ -107,7 +106,7 @@ Test(range_reserve, a_very_full_follower_takes_deletions_and_no_data) {
 }
 
 Test(range_reserve, a_transaction_ends_when_deletions_have_used_their_part) {
-    start(CLUSTER_VERSION_NEWEST, 0);
+    start(0);
     uint64_t ts = cluster_lock(cluster, 1, SLICE_LITERAL("locked"));
     set_all(RANGE_ROOM_TIGHT);
     cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_UNAVAILABLE);
@@ -117,7 +116,7 @@ Test(range_reserve, a_transaction_ends_when_deletions_have_used_their_part) {
 
 /* Else they would fill up until they take no deletion either. */
 Test(range_reserve, a_leader_with_room_spares_the_reserve_of_a_majority) {
-    start(CLUSTER_VERSION_NEWEST, 0);
+    start(0);
     uint64_t first = cluster_leader(cluster, 1) % 3 + 1, second = first % 3 + 1;
     set_room(first, RANGE_ROOM_SCARCE);
     cluster_run_us(cluster, SECOND / 10);
@@ -134,7 +133,7 @@ Test(range_reserve, a_leader_with_room_spares_the_reserve_of_a_majority) {
 }
 
 Test(range_reserve, a_leader_with_room_stops_deletions_before_a_majority_takes_no_entries) {
-    start(CLUSTER_VERSION_NEWEST, 0);
+    start(0);
     uint64_t ts = cluster_lock(cluster, 1, SLICE_LITERAL("locked"));
     uint64_t first = cluster_leader(cluster, 1) % 3 + 1, second = first % 3 + 1;
     set_room(first, RANGE_ROOM_TIGHT);
@@ -148,7 +147,7 @@ Test(range_reserve, a_leader_with_room_stops_deletions_before_a_majority_takes_n
 }
 
 Test(range_reserve, a_silent_voter_has_no_room) {
-    start(CLUSTER_VERSION_NEWEST, 0);
+    start(0);
     uint64_t first = cluster_leader(cluster, 1) % 3 + 1;
     set_room(first, RANGE_ROOM_SCARCE);
     cluster_kill(cluster, first % 3 + 1);
@@ -157,20 +156,10 @@ Test(range_reserve, a_silent_voter_has_no_room) {
     cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_OK);
 }
 
-/* Release 0.2.0 would close the stream. */
-Test(range_reserve, no_notice_is_sent_before_version_6) {
-    start(5, 0);
-    uint64_t first = cluster_leader(cluster, 1) % 3 + 1;
-    set_room(first, RANGE_ROOM_SCARCE);
-    set_room(first % 3 + 1, RANGE_ROOM_SCARCE);
-    cluster_run_us(cluster, SECOND);
-    cr_assert_eq(ask(TXN_OP_PUT), RANGE_REPLY_OK);
-}
-
 /* A step of the safe point takes 2 s here, and no leadership lasts so long. */
 Test(range_reserve, history_is_given_up_while_leaderships_are_passed_around) {
     struct range_status before, after;
-    start(CLUSTER_VERSION_NEWEST, 16000);
+    start(16000);
     set_all(RANGE_ROOM_SCARCE);
     cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_OK);
     cr_assert(cluster_status(cluster, cluster_wait_leader(cluster, 1), 1, &before));

@@ -305,6 +305,6 @@ Test(range_worker_rules, ids_are_wanted_below_the_stock_and_kept_in_few_batches)
 }
 
 Test(range_worker_rules, the_cluster_version_is_never_taken_back) {
-    range_store_set_version(solo.store, CLUSTER_VERSION_FIRST);
+    range_store_set_version(solo.store, CLUSTER_VERSION_OLDEST);
     cr_assert_eq(range_store_version(solo.store), CLUSTER_VERSION_NEWEST);
 }
