@@ -208,9 +208,8 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
                                          */
 #define RANGE_RESTING_SHRINK_US 500000u /* for which a quiet replica keeps its buffers */
 #define RANGE_WAKES_PER_TICK 256u       /* of those that lost their leader's node, per worker */
-/* Beats that workers may have yet to read. Up to release 0.2.0 each worker of a node sends its
- * own, so this is one heartbeat interval of 64 such peers with the most workers. */
-#define RANGE_BEATS_KEPT (64u * RANGE_WORKERS_MAX)
+/* Beats that workers may have yet to read: one heartbeat interval of so many peers. */
+#define RANGE_BEATS_KEPT 4096u
 /* So often a worker looks which nodes it shares no range with any more. */
 #define RANGE_PEERS_REVIEW_US 5000000u
 

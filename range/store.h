@@ -374,8 +374,8 @@ struct range_syncs {
     uint64_t count, total_us;
 };
 struct range_syncs range_store_syncs(const struct range_store *store);
-/* Whether every worker that shares ranges with that node hears all of its workers, as of the last
- * beat; UNKNOWN: none does share any, or nobody listens (quiesce_ticks 0). */
+/* Whether every worker that shares ranges with that node hears it, as of the last beat;
+ * UNKNOWN: none does share any, or nobody listens (quiesce_ticks 0). */
 enum range_hearing { RANGE_HEARING_UNKNOWN, RANGE_HEARS, RANGE_HEARS_NOT };
 enum range_hearing range_store_hears(struct range_store *store, uint64_t node_id);
 /* storage_synced_sequence of the store's engine. Any thread. */

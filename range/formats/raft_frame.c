@@ -44,8 +44,8 @@ void range_raft_frame_add(struct buf *frame, uint64_t range_id, uint64_t conf_ve
 static void add_beat(struct buf *frame, const struct range_beat *beat, bool echo) {
     size_t hole = message_begin(frame, 0);
     encode_varint(frame, beat->incarnation);
-    encode_varint(frame, beat->worker);
-    encode_varint(frame, beat->workers);
+    encode_u8(frame, 0);
+    encode_u8(frame, 1);
     if (echo) encode_u8(frame, ECHO_MARK);
     message_end(frame, hole);
 }
@@ -130,13 +130,12 @@ enum status range_raft_frame_open(struct slice frame, struct decoder *ret_messag
 }
 
 static bool decode_beat(struct decoder *in, struct range_raft_envelope *envelope) {
-    uint64_t incarnation = decode_varint(in), worker = decode_varint(in);
-    uint64_t workers = decode_varint(in);
+    uint64_t incarnation = decode_varint(in);
+    if (decode_u8(in) != 0 || decode_u8(in) != 1) return false;
     envelope->echo = decoder_left(in) > 0;
     if (envelope->echo && decode_u8(in) != ECHO_MARK) return false;
     if (!decoder_finished(in) || incarnation == 0) return false;
-    if (workers > RANGE_WORKERS_MAX || worker >= workers) return false;
-    envelope->beat = (struct range_beat){incarnation, (uint32_t)worker, (uint32_t)workers};
+    envelope->beat = (struct range_beat){incarnation};
     return true;
 }
 

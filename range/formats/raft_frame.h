@@ -8,11 +8,9 @@
  *            | length u32 (of what follows) ‖ 0 varint ‖ 0 u8 ‖ probe (range/formats/probe.h)
  *   removed := 0 u8 (no kind of Raft message) ‖ replica id varint ‖ committed index varint, term
  *              varint ‖ descriptor
- *   beat    := incarnation varint ‖ worker varint ‖ workers varint ‖ [1 u8: an echo]
+ *   beat    := incarnation varint ‖ 0 u8 ‖ 1 u8 ‖ [1 u8: an echo]
  *
- * A beat says that a node is alive (range/peers/beating.c). It names worker 0 of 1 and speaks for
- * all; up to release 0.2.0 each worker sends its own. An echo is a beat that wants no answer, from
- * cluster version 6 on.
+ * A beat says that a node is alive (range/peers/beating.c). An echo is a beat that wants no answer.
  *
  * The Raft message (raft/message_codec.h) names both replicas. "Removed" tells a replica that it is
  * none any more, by a descriptor that does not list it (range/replica/remove.c). conf_version is
@@ -32,8 +30,7 @@ struct range_answer;
 struct range_probe;
 
 struct range_beat {
-    uint64_t incarnation;     /* of the sending store: another one after each start; not 0 */
-    uint32_t worker, workers; /* which of the sender's workers, and how many it has */
+    uint64_t incarnation; /* of the sending store: another one after each start; not 0 */
 };
 
 struct range_raft_envelope {

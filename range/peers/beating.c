@@ -21,7 +21,7 @@ static void list_targets(struct range_worker *worker, struct range_beat_targets 
 
 static void send_beats(struct range_worker *worker, const struct range_beat_targets *targets) {
     uint64_t seed = worker->store->config.seed;
-    const struct range_beat beat = {.incarnation = seed ? seed : 1, .worker = 0, .workers = 1};
+    const struct range_beat beat = {.incarnation = seed ? seed : 1};
     for (uint32_t i = 0; i < targets->count; i++) {
         const struct range_beat_target *target = &targets->items[i];
         range_outbox_add_beat(worker, target->node_id, &beat, !target->shares);

@@ -7,12 +7,6 @@
 
 /* ---- liveness.c ---- */
 
-/* What is heard of one worker of another node. */
-struct range_watch {
-    uint64_t incarnation;  /* of the node; 0: never heard */
-    uint32_t silent_ticks; /* since it was heard */
-};
-
 /* Of a replica that may have to wake. */
 struct range_replica_waking {
     struct range_replica *replica;
@@ -55,11 +49,10 @@ struct range_peer {
     struct idmap_node by_node;
     struct list_node in_dirty; /* outbox.dirty */
     struct buf frame;
-    struct range_watch *watches; /* per worker of that node */
-    uint32_t watch_count;        /* 0: it was never heard */
-    uint32_t unheard_ticks;      /* while it was never heard */
-    uint32_t answer_ticks;       /* its beats are answered for so many more */
-    bool shared;                 /* a replica of this worker lists it, or did at the last review */
+    uint64_t incarnation;  /* of its last beat; 0: it was never heard */
+    uint32_t silent_ticks; /* since then, up to an election time-out */
+    uint32_t answer_ticks; /* its beats are answered for so many more */
+    bool shared;           /* a replica of this worker lists it, or did at the last review */
 };
 
 /* Of a worker. */

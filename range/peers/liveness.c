@@ -2,12 +2,11 @@
  *
  * Each worker reads the beats of other nodes at its ticks (beating.c sends them), and counts its
  * own ticks since a node was heard. A beat names the run of its node, and vouches for all workers
- * there. In releases up to 0.2.0 each worker beats for itself, so the receiver keeps a watch for
- * each. Which of them owns a range there nobody here knows, so a node is as alive as its slowest:
+ * there.
  *
- *   one is silent for an              followers of ranges led there suspect their leader; leaders
- *   election time-out                 go quiet without replicas there
- *   all are heard after that          leaders that left replicas there behind wake
+ *   silent for an election time-out   followers of ranges led there suspect their leader; leaders
+ *                                     go quiet without replicas there
+ *   heard after that                  leaders that left replicas there behind wake
  *   heard from another run            followers of ranges led there suspect: it does not remember
  *                                     that it leads. Leaders of ranges with a replica there wake,
  *                                     so that it learns who leads.
@@ -39,28 +38,18 @@ static const struct range_peer *find_peer(const struct range_worker *worker, uin
     return node ? CONTAINER_OF(node, struct range_peer, by_node) : NULL;
 }
 
-static uint32_t longest_silence(const struct range_peer *peer) {
-    uint32_t ticks = peer->watch_count ? 0 : peer->unheard_ticks;
-    for (uint32_t i = 0; i < peer->watch_count; i++)
-        if (peer->watches[i].silent_ticks > ticks) ticks = peer->watches[i].silent_ticks;
-    return ticks;
-}
-
-/* Each of its workers was heard, within an election time-out. */
-static bool all_heard(const struct range_worker *worker, const struct range_peer *peer) {
-    for (uint32_t i = 0; i < peer->watch_count; i++)
-        if (peer->watches[i].incarnation == 0) return false;
-    return peer->watch_count > 0 && longest_silence(peer) < patience_ticks(worker);
+static bool is_heard(const struct range_worker *worker, const struct range_peer *peer) {
+    return peer->incarnation != 0 && peer->silent_ticks < patience_ticks(worker);
 }
 
 bool range_liveness_away(const struct range_worker *worker, uint64_t node_id) {
     const struct range_peer *peer = find_peer(worker, node_id);
-    return peer && longest_silence(peer) >= patience_ticks(worker);
+    return peer && peer->silent_ticks >= patience_ticks(worker);
 }
 
 bool range_liveness_heard(const struct range_worker *worker, uint64_t node_id) {
     const struct range_peer *peer = find_peer(worker, node_id);
-    return peer && all_heard(worker, peer);
+    return peer && is_heard(worker, peer);
 }
 
 uint32_t range_liveness_peer_count(const struct range_worker *worker) {
@@ -77,7 +66,7 @@ void range_liveness_publish(struct range_worker *worker) {
         const struct range_peer *peer = CONTAINER_OF(node, struct range_peer, by_node);
         if (!peer->shared) continue;
         worker->liveness->heard[worker->liveness->heard_count++] =
-            (struct range_heard_node){node->id, all_heard(worker, peer)};
+            (struct range_heard_node){node->id, is_heard(worker, peer)};
     }
     mutex_unlock(&worker->published_lock);
 }
@@ -130,7 +119,7 @@ enum change { SILENT, RESTARTED, HEARD_AGAIN };
 static void tell_ranges(struct range_worker *worker, const struct range_peer *peer,
                         enum change change) {
     uint64_t node_id = peer->by_node.id;
-    ASSERT_CMP(peer->watch_count, >, 0); /* it was heard */
+    ASSERT(peer->incarnation != 0); /* it was heard */
     LIST_FOR_EACH (node, &worker->all) {
         struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
         if (!replica->raft || !range_descriptor_on_node(&replica->descriptor, node_id)) continue;
@@ -141,13 +130,11 @@ static void tell_ranges(struct range_worker *worker, const struct range_peer *pe
     }
 }
 
-static void lost(struct range_worker *worker, const struct range_peer *peer, uint32_t index,
-                 enum change change) {
+static void lost(struct range_worker *worker, const struct range_peer *peer, enum change change) {
     if (!peer->shared) return;
     metric_add(&metric_range_nodes_suspected_total, 1);
-    log_info("range_node_lost",
-             "node=%" PRIu64 " worker=%u lost_node=%" PRIu64 " lost_worker=%u reason=\"%s\"",
-             worker->store->config.node_id, worker->index, peer->by_node.id, index,
+    log_info("range_node_lost", "node=%" PRIu64 " worker=%u lost_node=%" PRIu64 " reason=\"%s\"",
+             worker->store->config.node_id, worker->index, peer->by_node.id,
              change == RESTARTED ? "it has restarted" : "silent");
     tell_ranges(worker, peer, change);
 }
@@ -210,41 +197,21 @@ static void review_peers(struct range_worker *worker) {
 
 static bool may_be_forgotten(const struct range_worker *worker, const struct range_peer *peer) {
     return !peer->shared && peer->answer_ticks == 0 && list_empty(&peer->in_dirty) &&
-           longest_silence(peer) >= patience_ticks(worker);
+           peer->silent_ticks >= patience_ticks(worker);
 }
 
 /* ---- beats ---- */
 
-/* A run with another number of workers: each of them is still known by the run before. */
-static void resize_watches(struct range_peer *peer, uint32_t count) {
-    uint64_t incarnation = peer->watch_count ? peer->watches[0].incarnation : 0;
-    memory_free(peer->watches);
-    peer->watches = memory_zalloc(count * sizeof(*peer->watches));
-    peer->watch_count = count;
-    for (uint32_t i = 0; i < count; i++)
-        peer->watches[i].incarnation = incarnation;
-}
-
-/* One of its workers has beaten in that run of the node. */
-static bool is_known(const struct range_peer *peer, uint64_t incarnation) {
-    for (uint32_t i = 0; i < peer->watch_count; i++)
-        if (peer->watches[i].incarnation == incarnation) return true;
-    return false;
-}
-
 void range_liveness_beat(struct range_worker *worker, const struct range_arrived_beat *arrived) {
-    const struct range_beat *beat = &arrived->beat;
     struct range_peer *peer = range_outbox_peer(worker, arrived->from_node);
     if (!arrived->echo) peer->answer_ticks = patience_ticks(worker);
-    ASSERT_CMP(beat->worker, <, beat->workers);
-    if (peer->watch_count != beat->workers) resize_watches(peer, beat->workers);
-    struct range_watch *watch = &peer->watches[beat->worker];
-    bool known = watch->incarnation == 0 || is_known(peer, beat->incarnation);
-    bool heard = all_heard(worker, peer);
-    *watch = (struct range_watch){.incarnation = beat->incarnation};
-    if (!known)
-        lost(worker, peer, beat->worker, RESTARTED);
-    else if (peer->shared && !heard && all_heard(worker, peer))
+    bool has_restarted = peer->incarnation != 0 && peer->incarnation != arrived->beat.incarnation;
+    bool was_heard = is_heard(worker, peer);
+    peer->incarnation = arrived->beat.incarnation;
+    peer->silent_ticks = 0;
+    if (has_restarted)
+        lost(worker, peer, RESTARTED);
+    else if (peer->shared && !was_heard)
         tell_ranges(worker, peer, HEARD_AGAIN);
 }
 
@@ -262,13 +229,10 @@ static void read_beats(struct range_worker *worker) {
 
 static void watch_peer(struct range_worker *worker, struct range_peer *peer) {
     if (peer->answer_ticks > 0) peer->answer_ticks--;
-    if (peer->watch_count == 0 && peer->unheard_ticks < patience_ticks(worker))
-        peer->unheard_ticks++;
-    for (uint32_t i = 0; i < peer->watch_count; i++) {
-        struct range_watch *watch = &peer->watches[i];
-        if (watch->silent_ticks == patience_ticks(worker)) continue;
-        if (++watch->silent_ticks == patience_ticks(worker)) lost(worker, peer, i, SILENT);
-    }
+    if (peer->silent_ticks == patience_ticks(worker)) return;
+    peer->silent_ticks++;
+    if (peer->silent_ticks == patience_ticks(worker) && peer->incarnation != 0)
+        lost(worker, peer, SILENT);
 }
 
 /* Only a new entry changes the order of the map, so the walk may drop the one behind it. */

@@ -126,7 +126,6 @@ void range_outbox_flush(struct range_worker *worker) {
 void range_outbox_drop_peer(struct range_worker *worker, struct range_peer *peer) {
     idmap_remove(&worker->outbox->peers, peer->by_node.id);
     buf_done(&peer->frame);
-    memory_free(peer->watches);
     memory_free(peer);
 }
 

@@ -27,7 +27,6 @@ static void copy(struct decoder messages, struct buf *ret_frame) {
     range_raft_frame_begin(ret_frame);
     while (range_raft_frame_next(&messages, &envelope)) {
         ASSERT(envelope.range_id == 0 || envelope.message.len > 0);
-        ASSERT_CMP(envelope.beat.worker, <=, envelope.beat.workers);
         ASSERT(!envelope.echo || (envelope.range_id == 0 && !envelope.probe));
         if (envelope.range_id != 0 && envelope.removed) read_notice(&envelope);
         range_raft_frame_copy(ret_frame, &envelope);

@@ -374,7 +374,7 @@ Test(range_formats, raft_frames) {
                                 BYTES("\5\1\0\0\4\6D")};
     struct decoder messages;
     struct range_removed_notice notice;
-    expect_exactly(reads_envelope, SLICE_LITERAL("\0\7\77\100"));
+    expect_exactly(reads_envelope, SLICE_LITERAL("\0\7\0\1"));
     expect_exactly(reads_envelope, SLICE_LITERAL("\5\1\0\3\4\6D"));
     cr_assert(reads_envelope(SLICE_LITERAL("\5\2message")));
     for (size_t i = 0; i < SOLO_COUNT(bad); i++)

@@ -314,7 +314,7 @@ void solo_run_us(uint64_t us) {
         solo.now_us += SOLO_TICK_US;
         for (uint64_t node = 2; node <= 3; node++)
             if (solo.peers[node].incarnation != 0)
-                solo_beat(node, (struct range_beat){solo.peers[node].incarnation, 0, 1});
+                solo_beat(node, (struct range_beat){solo.peers[node].incarnation});
         solo_settle();
     }
 }

@@ -21,8 +21,8 @@ static uint32_t hear_outsider(bool echoes, uint32_t intervals) {
     for (uint32_t i = 0; i < intervals; i++) {
         struct buf frame = {0};
         range_raft_frame_begin(&frame);
-        (echoes ? range_raft_frame_add_echo
-                : range_raft_frame_add_beat)(&frame, &(struct range_beat){1, 0, 1});
+        (echoes ? range_raft_frame_add_echo : range_raft_frame_add_beat)(&frame,
+                                                                         &(struct range_beat){1});
         cr_assert_eq(range_store_raft_frame(solo.store, OUTSIDER, solo_keep(&frame)), STATUS_OK);
         solo_run_us(INTERVAL_US);
     }
@@ -51,7 +51,7 @@ Test(range_beats, any_hung_worker_silences_its_node_until_it_goes_on) {
 
 Test(range_beats, a_beat_wakes_no_worker) {
     start(3);
-    solo_beat(2, (struct range_beat){1, 0, 1});
+    solo_beat(2, (struct range_beat){1});
     for (uint32_t i = 0; i < 3; i++)
         cr_assert_not(range_worker_pending(range_store_worker(solo.store, i)));
 }
@@ -62,8 +62,8 @@ Test(range_beats, a_worker_that_missed_more_beats_than_are_kept_reads_the_newest
     solo_run_us(4 * INTERVAL_US);
     cr_assert(range_liveness_away(solo.worker, 2));
     for (uint32_t i = 0; i < 2 * RANGE_BEATS_KEPT; i++)
-        solo_beat(3, (struct range_beat){1, 0, 1});
-    solo_beat(2, (struct range_beat){1, 0, 1});
+        solo_beat(3, (struct range_beat){1});
+    solo_beat(2, (struct range_beat){1});
     solo_run_us(SOLO_TICK_US);
     cr_assert(range_liveness_heard(solo.worker, 2));
 }
@@ -99,9 +99,7 @@ Test(range_beats, a_beat_keeps_its_fields_and_takes_no_other_mark) {
     struct prng prng;
     prng_init(&prng, 1);
     for (int run = 0; run < 200; run++) {
-        uint32_t workers = 1 + (uint32_t)prng_below(&prng, RANGE_WORKERS_MAX);
-        const struct range_beat sent = {prng_next(&prng) | 1, (uint32_t)prng_below(&prng, workers),
-                                        workers};
+        const struct range_beat sent = {prng_next(&prng) | 1};
         bool echo = run % 2;
         struct buf frame = {0};
         struct decoder messages;
@@ -110,8 +108,7 @@ Test(range_beats, a_beat_keeps_its_fields_and_takes_no_other_mark) {
         (echo ? range_raft_frame_add_echo : range_raft_frame_add_beat)(&frame, &sent);
         cr_assert_eq(range_raft_frame_open(slice_from_buf(&frame), &messages), STATUS_OK);
         cr_assert(range_raft_frame_next(&messages, &got) && got.echo == echo);
-        cr_assert(got.beat.incarnation == sent.incarnation && got.beat.worker == sent.worker &&
-                  got.beat.workers == sent.workers);
+        cr_assert(got.beat.incarnation == sent.incarnation);
         frame.data[frame.len - 1] ^= (uint8_t)(1 + prng_below(&prng, 255));
         if (echo)
             cr_assert_eq(range_raft_frame_open(slice_from_buf(&frame), &messages),

@@ -32,22 +32,19 @@ static void expect_liveness(uint64_t node, bool heard, bool away) {
     cr_assert_eq(range_store_hears(solo.store, node) == RANGE_HEARS, heard);
 }
 
-Test(range_peers, a_node_is_as_alive_as_its_slowest_worker) {
+Test(range_peers, a_node_is_away_after_an_election_timeout_of_silence) {
     solo.config.quiesce_ticks = 5;
     solo_start();
-    solo_beat(2, (struct range_beat){7, 1, 2});
-    solo_run_us(5 * SOLO_TICK_US);
-    expect_liveness(2, false, false);
-    solo_beat(2, (struct range_beat){7, 0, 2});
-    solo_run_us(9 * SOLO_TICK_US);
+    solo_beat(2, (struct range_beat){7});
+    solo_run_us(14 * SOLO_TICK_US);
     expect_liveness(2, true, false);
     expect_liveness(3, false, false);
     solo_run_us(SOLO_TICK_US);
     expect_liveness(2, false, true);
     expect_liveness(3, false, true);
     expect_liveness(9, false, false);
-    solo_beat(2, (struct range_beat){7, 1, 2});
-    solo_beat(3, (struct range_beat){8, 0, 1});
+    solo_beat(2, (struct range_beat){7});
+    solo_beat(3, (struct range_beat){8});
     solo_run_us(SOLO_TICK_US);
     expect_liveness(2, true, false);
     expect_liveness(3, true, false);
@@ -63,7 +60,7 @@ Test(range_peers, one_beat_speaks_for_all_workers_and_reaches_every_worker) {
     solo.now_us += 5 * SOLO_TICK_US; /* one long turn */
     solo_settle();
     cr_assert_eq(solo.peers[2].beats, 5);
-    range_outbox_peer(solo.worker, 2)->watches[0].silent_ticks = solo.config.election_ticks;
+    range_outbox_peer(solo.worker, 2)->silent_ticks = solo.config.election_ticks;
     expect_liveness(2, false, true);
 }
 
@@ -93,15 +90,15 @@ Test(range_peers, a_restart_wakes_its_followers_and_all_leaders_once) {
     follow_quietly(SOLO_LEFT, 2);
     follow_quietly(SOLO_MIDDLE, 3);
     for (uint32_t i = 0; i < 2; i++)
-        solo_beat(9, (struct range_beat){1 + i, 0, 1});
+        solo_beat(9, (struct range_beat){1 + i});
     solo_run_us(SOLO_TICK_US);
     cr_assert(is_quiet(SOLO_RIGHT), "that node has no replica");
     solo.peers[2].incarnation = 0;
-    solo_beat(2, (struct range_beat){2, 1, 2}); /* with another number of workers */
+    solo_beat(2, (struct range_beat){2});
     solo_run_us(SOLO_TICK_US);
     cr_assert(!is_quiet(SOLO_LEFT) && is_quiet(SOLO_MIDDLE) && !is_quiet(SOLO_RIGHT));
     solo_run_us(10 * SOLO_TICK_US);
-    solo_beat(2, (struct range_beat){2, 0, 2});
+    solo_beat(2, (struct range_beat){2});
     solo_run_us(SOLO_TICK_US);
     cr_assert(is_quiet(SOLO_RIGHT));
 }
@@ -110,9 +107,8 @@ Test(range_peers, suspicion_is_of_the_leader_of_that_moment) {
     start_quiet();
     follow_quietly(SOLO_LEFT, 2);
     solo_settle();
-    range_liveness_beat(
-        solo.worker,
-        &(struct range_arrived_beat){.from_node = 2, .beat = {++solo.peers[2].incarnation, 0, 1}});
+    range_liveness_beat(solo.worker, &(struct range_arrived_beat){
+                                         .from_node = 2, .beat = {++solo.peers[2].incarnation}});
     follow_quietly(SOLO_LEFT, 3);
     follow_quietly(SOLO_MIDDLE, 3);
     solo_run_us(SOLO_TICK_US);
@@ -376,20 +372,6 @@ Test(range_peers, a_corrupt_vote_is_not_taken_for_none) {
     vote_with_fault(STATUS_CORRUPTION);
 }
 
-Test(range_peers, any_one_silent_worker_makes_its_node_away) {
-    solo.config.quiesce_ticks = 5;
-    solo_start();
-    for (uint32_t i = 0; i < 3; i++) {
-        for (uint32_t worker = 0; worker < 3; worker++)
-            solo_beat(2, (struct range_beat){7, worker, 3});
-        solo_run_us(10 * SOLO_TICK_US);
-        for (uint32_t worker = 0; worker < 3; worker++)
-            if (worker != i) solo_beat(2, (struct range_beat){7, worker, 3});
-        solo_run_us(5 * SOLO_TICK_US);
-        expect_liveness(2, false, true);
-    }
-}
-
 Test(range_peers, the_first_beat_of_a_node_is_no_restart) {
     solo.config.quiesce_ticks = 5;
     solo_start();
@@ -415,7 +397,7 @@ Test(range_peers, a_leader_that_changes_its_worker_looks_for_whom_it_left_behind
     solo_write(solo_put("a", "1"));
     solo_run_us(30 * SOLO_TICK_US);
     range_liveness_beat(solo_replica(SOLO_MIDDLE)->worker,
-                        &(struct range_arrived_beat){.from_node = 3, .beat = {1, 0, 1}});
+                        &(struct range_arrived_beat){.from_node = 3, .beat = {1}});
     cr_assert(is_quiet(SOLO_LEFT));
     solo_migrate(SOLO_LEFT);
     solo_run_us(SOLO_TICK_US);

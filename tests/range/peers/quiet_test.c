@@ -259,28 +259,6 @@ Test(range_quiet, a_node_that_restarts_at_once_loses_its_ranges) {
     cluster_free(cluster);
 }
 
-/* It came back with another number of workers: all ranges learn of it, from whichever beats first.
- */
-Test(range_quiet, a_node_that_restarts_with_more_workers_loses_all_its_ranges) {
-    enum { RANGES = 30, WORKERS = 3, LOST = 2 };
-    struct cluster *cluster = new_quiet_cluster(9, RANGES, 1);
-    cluster_kill(cluster, LOST);
-    cluster_run_us(cluster, 20000); /* what it sent last has arrived */
-    int64_t suspected = atomic_load(&metric_range_nodes_suspected_total.value);
-    struct buf frame = {0};
-    range_raft_frame_begin(&frame);
-    for (uint32_t worker = WORKERS; worker-- > 0;) /* the one that was there before is the last */
-        range_raft_frame_add_beat(
-            &frame, &(struct range_beat){.incarnation = 1, .worker = worker, .workers = WORKERS});
-    for (uint64_t node = 1; node <= 3; node++)
-        if (node != LOST) cluster_inject_raft(cluster, LOST, node, slice_from_buf(&frame));
-    cluster_run_us(cluster, 10000); /* less than silence takes to be noticed */
-    cr_assert_eq(atomic_load(&metric_range_nodes_suspected_total.value) - suspected, 2);
-    (void)wait_led(cluster, LOST, RANGES);
-    buf_done(&frame);
-    cluster_free(cluster);
-}
-
 /* As SIGSTOP: the others go on; when it runs again it learns what happened. */
 Test(range_quiet, a_stopped_node_is_replaced_and_comes_back) {
     enum { RANGES = 30 };
@@ -386,7 +364,7 @@ Test(range_quiet, comes_to_rest_whatever_happened) {
 Test(range_quiet, a_beat_is_read_as_it_was_written) {
     struct buf frame = {0};
     range_raft_frame_begin(&frame);
-    struct range_beat sent = {.incarnation = UINT64_MAX, .worker = 2, .workers = 3};
+    struct range_beat sent = {.incarnation = UINT64_MAX};
     range_raft_frame_add_beat(&frame, &sent);
     struct decoder messages;
     struct range_raft_envelope envelope;
@@ -394,15 +372,13 @@ Test(range_quiet, a_beat_is_read_as_it_was_written) {
     cr_assert(range_raft_frame_next(&messages, &envelope));
     cr_expect_eq(envelope.range_id, 0);
     cr_expect_eq(envelope.beat.incarnation, sent.incarnation);
-    cr_expect_eq(envelope.beat.worker, 2);
-    cr_expect_eq(envelope.beat.workers, 3);
     cr_expect_not(range_raft_frame_next(&messages, &envelope));
 
-    static const struct range_beat wrong[] = {{0, 0, 1}, {1, 1, 1}, {1, 0, 65}, {1, 0, 0}};
-    for (size_t at = 0; at < sizeof(wrong) / sizeof(wrong[0]); at++) {
-        range_raft_frame_begin(&frame);
-        range_raft_frame_add_beat(&frame, &wrong[at]);
-        cr_expect_eq(range_raft_frame_open(slice_from_buf(&frame), &messages), STATUS_CORRUPTION);
-    }
+    cr_assert(frame.data[frame.len - 2] == 0 && frame.data[frame.len - 1] == 1);
+    frame.data[frame.len - 1] = 2;
+    cr_expect_eq(range_raft_frame_open(slice_from_buf(&frame), &messages), STATUS_CORRUPTION);
+    range_raft_frame_begin(&frame);
+    range_raft_frame_add_beat(&frame, &(struct range_beat){0});
+    cr_expect_eq(range_raft_frame_open(slice_from_buf(&frame), &messages), STATUS_CORRUPTION);
     buf_done(&frame);
 }

@@ -70,7 +70,7 @@ Test(range_unfit, a_long_pause_counts_for_two_seconds_and_a_restart_for_none) {
 
 /* A new run of `third` beats to `first`, after each of these pauses. A negative one ends them. */
 static uint32_t late_s_after(const int *pauses_ms) {
-    const struct range_beat beat = {.incarnation = cluster_now_us(cluster), .workers = 1};
+    const struct range_beat beat = {.incarnation = cluster_now_us(cluster)};
     struct buf frame = {0};
     range_raft_frame_begin(&frame);
     range_raft_frame_add_beat(&frame, &beat);

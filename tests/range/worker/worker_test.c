@@ -537,7 +537,7 @@ Test(range_worker, a_replica_that_leaves_is_in_no_list_and_its_promises_stay_uns
     solo_ask(solo_put("a", "2"));
     for (uint64_t run = 1; run <= 2; run++)
         range_liveness_beat(solo.worker,
-                            &(struct range_arrived_beat){.from_node = 2, .beat = {run, 0, 1}});
+                            &(struct range_arrived_beat){.from_node = 2, .beat = {run}});
     const struct range_reply *read = solo_ask(solo_get_at("a", RANGE_AT_NOW)),
                              *watch = solo_ask(solo_watch("b", "c", solo.next_ts));
     range_watch_changed(replica);
@@ -554,7 +554,7 @@ Test(range_worker, a_replica_that_leaves_is_in_no_list_and_its_promises_stay_uns
     cr_assert_eq(replica->life, RANGE_TOMBSTONE);
     cr_assert_eq(solo_status(SOLO_MIDDLE).applied_index, solo_status(SOLO_MIDDLE).last.index);
     /* What walks all replicas passes over it. */
-    solo_beat(2, (struct range_beat){3, 0, 1});
+    solo_beat(2, (struct range_beat){3});
     range_store_decline(solo.store);
     solo_run_us(SOLO_SECOND_US / 2);
     cr_assert_eq(solo_status(SOLO_LEFT).replica_id, 0);
