@@ -145,7 +145,6 @@ range_sources = files(
   'requests/overload.c',
   'requests/phase.c',
   'requests/propose.c',
-  'requests/released.c',
   'size/remember.c',
   'size/size.c',
   'size/survey.c',

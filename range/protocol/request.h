@@ -208,7 +208,7 @@ struct range_reply {
     /* BUSY. 0, of a read or a watch: the range is not overloaded, but the answer was withheld
      * because the router has not taken the earlier ones. */
     uint32_t retry_after_us;
-    enum reason reason; /* INVALID; NONE unless the session `reads_reasons` (store.h) */
+    enum reason reason; /* INVALID */
     union {
         struct slice text;   /* INVALID, UNAVAILABLE, LOCKED, DENIED */
         struct slice resume; /* OK, SCAN, more: what remains begins at this key (reverse: ends

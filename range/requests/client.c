@@ -10,7 +10,6 @@
 #include "base/resources/reached.h"
 #include "range/inbox/inbox.h"
 #include "range/metrics.h"
-#include "range/requests/released.h"
 
 #define FREE_PENDINGS_MAX 4096u
 /* A larger answer to a read is withheld from a session that is behind. */
@@ -77,9 +76,7 @@ static void encode_with_short_keys(struct buf *frame, struct range_reply reply) 
  * read has changed nothing, so its answer can give way to BUSY without a pause (request.h). */
 void range_client_reply(struct range_worker *worker, struct range_client *client,
                         const struct range_reply *reply) {
-    struct range_released_reply rewritten;
     struct arena arena = {0};
-    reply = range_released_show(client->session, reply, &rewritten);
     reply = range_hide_bounds(worker, client, reply, &arena);
     if (client->frame.len == 0) range_frame_begin(&client->frame);
     size_t before = client->frame.len;
@@ -137,7 +134,7 @@ void range_refuse_text(struct range_worker *worker, struct range_client *client,
                        enum range_reply_code code, struct slice text) {
     struct range_reply reply = {
         .call_id = call_id, .code = code, .retry_after_us = RANGE_RETRY_AFTER_US, .text = text};
-    if (code == RANGE_REPLY_INVALID && client->session->reads_reasons) reply.reason = REASON_OTHER;
+    if (code == RANGE_REPLY_INVALID) reply.reason = REASON_OTHER;
     if (code == RANGE_REPLY_BUSY) metric_add(&metric_range_refused_busy_total, 1);
     if (code == RANGE_REPLY_UNKNOWN) metric_add(&metric_range_unknown_total, 1);
     range_client_reply(worker, client, &reply);
@@ -145,8 +142,8 @@ void range_refuse_text(struct range_worker *worker, struct range_client *client,
 
 void range_refuse_invalid(struct range_worker *worker, struct range_client *client,
                           uint64_t call_id, enum reason reason, struct slice text) {
-    struct range_reply reply = {.call_id = call_id, .code = RANGE_REPLY_INVALID, .text = text};
-    if (client->session->reads_reasons) reply.reason = reason;
+    struct range_reply reply = {
+        .call_id = call_id, .code = RANGE_REPLY_INVALID, .reason = reason, .text = text};
     range_client_reply(worker, client, &reply);
 }
 

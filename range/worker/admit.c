@@ -10,7 +10,6 @@
 #include "range/import/import.h"
 #include "range/metrics.h"
 #include "range/protocol/import_message.h"
-#include "range/requests/released.h"
 #include "range/worker/reserve.h"
 #include "txn/evaluate.h"
 #include "txn/reserved.h"
@@ -656,7 +655,6 @@ static void admit_call(struct admission *call) {
             refuse(call, RANGE_REPLY_NO_RANGE);
         return;
     }
-    if (!range_released_check(call->replica, call->client, &call->request)) return;
     if (call->request.kind == RANGE_DESCRIBE) {
         if (check_leader(call)) admit_describe(call);
         return;

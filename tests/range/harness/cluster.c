@@ -211,7 +211,6 @@ static struct session *session_new(struct node *node) {
     struct session *session = MEMORY_NEW(struct session);
     session->base = (struct range_session){
         .send = session_send, .retain = session_retain, .release = session_release};
-    session->base.reads_reasons = node->cluster->config.reads_reasons;
     session->node = node;
     session->incarnation = node->incarnation;
     session->refs = 1;

@@ -88,28 +88,18 @@ Test(range_read_at, shows_what_was_there_then) {
 }
 
 /* What may be gone is not guessed at; nor is what may still come. */
-static void refuses_too_old_and_future(bool reads_reasons) {
+Test(range_read_at, neither_too_old_nor_from_the_future) {
     struct cluster_config config = cluster_config_default(2);
-    config.reads_reasons = reads_reasons;
     config.retention_ms = 1000;
     struct cluster *cluster = new_cluster(config);
     uint64_t first = put(cluster, 1, "one");
     (void)put(cluster, 1, "two");
     cluster_run_us(cluster, 4 * SECOND);
-    expect_refused(cluster, first, "keeps its history from",
-                   reads_reasons ? REASON_COMPACTED : REASON_NONE);
+    expect_refused(cluster, first, "keeps its history from", REASON_COMPACTED);
     uint64_t now = expect_at(cluster, RANGE_AT_NOW, "two");
     expect_refused(cluster, now + ((uint64_t)SECOND << 18), "has not been issued yet",
-                   reads_reasons ? REASON_FUTURE : REASON_NONE);
+                   REASON_FUTURE);
     cluster_free(cluster);
-}
-
-Test(range_read_at, neither_too_old_nor_from_the_future) {
-    refuses_too_old_and_future(true);
-}
-
-Test(range_read_at, a_released_router_gets_no_reason) {
-    refuses_too_old_and_future(false);
 }
 
 static int64_t number_of(const struct cluster_call *call) {

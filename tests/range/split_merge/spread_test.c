@@ -27,7 +27,6 @@ static struct range_request put(struct slice key, size_t value_bytes) {
 /* ---- splits ---- */
 
 Test(range_spread, a_split_needs_the_setting) {
-    solo.session.reads_reasons = true;
     solo_start();
     SOLO_EXPECT(split_at(reserved("t")), RANGE_REPLY_INVALID);
     solo.store->settings.spread_leases = true;
@@ -61,99 +60,6 @@ Test(range_spread, a_large_range_is_cut_once_the_setting_is_on) {
     cr_assert(txn_key_is_reserved(end_of(SOLO_RIGHT)));
     cr_assert_lt(solo_status(SOLO_RIGHT).approximate_bytes, solo.config.split_bytes);
     cr_assert_gt(solo_status(SOLO_RIGHT).approximate_bytes, solo.config.split_bytes / 4);
-}
-
-/* ---- released routers ---- */
-
-/* SOLO_RIGHT ends at the reserved key "o". Returns the range behind it. */
-static uint64_t spread(void) {
-    solo.session.reads_reasons = true;
-    solo_start();
-    solo_write(solo_put("q", "1"));
-    solo_write(put(reserved("C"), 1));
-    solo_write(put(reserved("t"), 1));
-    solo.store->settings.spread_leases = true;
-    const struct range_reply *reply = split_at(reserved("o"));
-    SOLO_EXPECT(reply, RANGE_REPLY_OK);
-    cr_assert(slice_equal(slice_from_buf(&reply->sibling->start), reserved("o")));
-    solo.session.reads_reasons = false;
-    return reply->sibling->range_id;
-}
-
-static void expect_upgrade(struct range_request request) {
-    const struct range_reply *reply = solo_ask(request);
-    SOLO_EXPECT(reply, RANGE_REPLY_INVALID);
-    cr_assert(memmem(reply->text.data, reply->text.len, "upgrade", strlen("upgrade")));
-}
-
-static const struct range_reply *answer_to(struct range_request request) {
-    const struct range_reply *reply = solo_ask(request);
-    SOLO_EXPECT(reply, RANGE_REPLY_OK);
-    return reply;
-}
-
-Test(range_spread, a_released_router_is_told_no_reserved_bound) {
-    spread();
-    struct range_request stale = put(reserved("t"), 1);
-    stale.epoch = solo_replica(SOLO_RIGHT)->descriptor.epoch;
-    stale.epoch.span_version--;
-    const struct range_reply *reply = solo_ask(stale);
-    SOLO_EXPECT(reply, RANGE_REPLY_STALE_EPOCH);
-    cr_assert(reply->descriptor->end.len == 0 && !reply->sibling);
-    reply = answer_to((struct range_request){.kind = RANGE_DESCRIBE, .range_id = SOLO_RIGHT});
-    cr_assert_eq(reply->descriptor->end.len, 0);
-    solo_depose(SOLO_RIGHT);
-    reply = solo_ask(solo_put("q", "2"));
-    SOLO_EXPECT(reply, RANGE_REPLY_NOT_LEADER);
-    cr_assert_eq(reply->descriptor->end.len, 0);
-    solo_elect(SOLO_RIGHT);
-    reply = split_at(S("x"));
-    SOLO_EXPECT(reply, RANGE_REPLY_OK);
-    cr_assert(reply->descriptor->end.len == 1 && reply->sibling->end.len == 0);
-}
-
-Test(range_spread, a_released_router_reads_and_watches_users_keys_to_the_end) {
-    spread();
-    cr_assert_eq(answer_to(solo_scan("p", ""))->row_count, 1);
-    struct range_request watch = solo_watch("p", "", 1);
-    watch.timeout_us = SOLO_TICK_US;
-    cr_assert_eq(answer_to(watch)->watch->event_count, 1);
-    struct slice compaction = reserved("C");
-    struct range_request get = solo_get("q", RANGE_READ_LINEARIZABLE);
-    get.keys = &compaction;
-    get.reserved = true;
-    cr_assert_gt(answer_to(get)->rows[0].version, 0);
-    solo_write(put(compaction, 2));
-}
-
-Test(range_spread, a_released_router_never_passes_over_the_rows_beyond) {
-    uint64_t hidden = spread();
-    struct slice timer = reserved("t");
-    struct range_request request = solo_get("q", RANGE_READ_LINEARIZABLE);
-    request.keys = &timer;
-    request.reserved = true;
-    expect_upgrade(request);
-    request = solo_scan("p", "");
-    request.reserved = true;
-    expect_upgrade(request);
-    request.read_mode = RANGE_READ_STALE;
-    request.end = reserved("u");
-    expect_upgrade(request);
-    request.end = reserved("o");
-    cr_assert_eq(answer_to(request)->row_count, 2);
-    request = solo_scan("p", "");
-    request.kind = RANGE_EXPORT;
-    request.export = &(struct range_export_question){.until = 1};
-    expect_upgrade(request);
-    request.kind = RANGE_IMPORT;
-    expect_upgrade(request);
-    request = solo_watch("p", "", 1);
-    request.watch = &(struct range_watch_question){.position.after = 1, .exports = true};
-    expect_upgrade(request);
-    expect_upgrade(put(timer, 1));
-    const struct txn_part check = {.phase = TXN_CHECK, .id = {{1}}, .anchor = S("q"), .key = timer};
-    expect_upgrade(solo_command((struct txn_command){.part = &check}));
-    expect_upgrade((struct range_request){.kind = RANGE_DESCRIBE, .range_id = hidden});
 }
 
 /* ---- the router ---- */

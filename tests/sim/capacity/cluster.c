@@ -232,11 +232,11 @@ static void start_node(struct capacity_machine *node) {
     open_store(node);
     node->streams = memory_zalloc(cluster->config.routers * sizeof(*node->streams));
     for (uint32_t i = 0; i < cluster->config.routers; i++)
-        node->streams[i] = (struct capacity_stream){
-            .session = {send_replies, keep_session, keep_session, .reads_reasons = true},
-            .peer = {send_gathered, keep_peer, keep_peer},
-            .router = &cluster->machines[i],
-            .node = node};
+        node->streams[i] =
+            (struct capacity_stream){.session = {send_replies, keep_session, keep_session},
+                                     .peer = {send_gathered, keep_peer, keep_peer},
+                                     .router = &cluster->machines[i],
+                                     .node = node};
     node->sweep_timer = (struct capacity_event){.to = node, .fire = sweep_orphans};
     capacity_schedule(cluster, &node->sweep_timer,
                       read_us(cluster) + prng_below(&cluster->prng, RANGE_ORPHAN_SWEEP_US));

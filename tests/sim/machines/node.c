@@ -50,10 +50,8 @@ static void session_release(struct range_session *base) {
 
 static struct sim_session *session_new(struct sim_node *node, const struct sim_host *router) {
     struct sim_session *session = MEMORY_NEW(struct sim_session);
-    session->base = (struct range_session){.send = session_send,
-                                           .retain = session_retain,
-                                           .release = session_release,
-                                           .reads_reasons = true};
+    session->base = (struct range_session){
+        .send = session_send, .retain = session_retain, .release = session_release};
     session->node = node;
     session->router = router->index;
     session->node_incarnation = node->host.incarnation;
