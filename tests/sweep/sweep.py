@@ -31,7 +31,7 @@ rule cc
       -I/usr/include/cjson -include tests/sweep/mutant.h -MD -MF $out.d -c $in -o $out
   depfile = $out.d
 rule link
-  command = gcc -no-pie $in -o $out -lxxhash -lyaml -lcjson -lutf8proc -lm
+  command = gcc -no-pie $in -o $out -lxxhash -lyaml -lcjson -lutf8proc -lcrypto -lm
 """
 TEST = re.compile(r"^(?:Test\(\s*(\w+),|ENGINE_TEST\()\s*(\w+).*?^\}", re.S | re.M)
 NEEDS_ROCKSDB = re.compile(r"^Test\(rocksdb_|storage/(children|rocksdb/\w*internal)\.h", re.M)
