@@ -236,6 +236,9 @@ struct placement_driver {
     bool sync_needed; /* `batch` promises something */
     bool wakened;     /* an input came that a turn must look at */
 
+    uint64_t migration_term; /* in which this member has proposed to migrate the cluster */
+    bool has_old_leader;     /* it has followed a leader that served below the oldest version */
+
     uint64_t serving_term;       /* 0: not serving */
     uint64_t housekeeping_index; /* FORM or BIRTH on its way, until it is applied */
     uint64_t permit_index;       /* likewise, of a PERMIT */

@@ -12,6 +12,7 @@ placement_sources = files(
   'driver/driver_control.c',
   'driver/driver_raft.c',
   'driver/driver_upgrade.c',
+  'driver/migration.c',
   'driver/once.c',
   'driver/restore.c',
   'driver/unchanged.c',

@@ -10,11 +10,10 @@
 #include "program/signals.h"
 #include "rpc/grpc/wire.h"
 #include "rpc/standard/services.h"
+#include "server/cold_upgrade.h"
 #include "server/systemd.h"
 
 #define SERVICE "flotilla.Bootstrap"
-#define HEALTH_CHECK "/grpc.health.v1.Health/Check"
-#define HEALTH_FIELD 1U /* the request's service, and the response's status */
 #define HEALTH_SERVING 1U
 #define ANSWER_TIMEOUT_US 3000000U
 #define PAUSE_US 250000U
@@ -59,7 +58,7 @@ static void on_answer(void *ctx, const struct rpc_status *status, struct slice r
     struct round *round = member->round;
     struct decoder in = decoder_make(response);
     struct rpc_wire_field field;
-    if (status->code == RPC_OK && rpc_wire_next(&in, &field) && field.number == HEALTH_FIELD) {
+    if (status->code == RPC_OK && rpc_wire_next(&in, &field) && field.number == RPC_HEALTH_FIELD) {
         round->empty++;
         round->candidates += field.value == HEALTH_SERVING;
     } else if (status->code == RPC_NOT_FOUND) {
@@ -74,13 +73,13 @@ static void on_answer(void *ctx, const struct rpc_status *status, struct slice r
 static void ask_all(struct bootstrap *bootstrap, struct round *round) {
     const struct rpc_call_options options = {.timeout_us = ANSWER_TIMEOUT_US};
     struct buf request = {0};
-    rpc_wire_append_bytes(&request, HEALTH_FIELD, SLICE_LITERAL(SERVICE));
+    rpc_wire_append_bytes(&request, RPC_HEALTH_FIELD, SLICE_LITERAL(SERVICE));
     round->waiting = bootstrap->count;
     for (uint32_t i = 0; i < bootstrap->count; i++) {
         struct member *member = &bootstrap->members[i];
         member->round = round;
-        rpc_client_call(member->client, HEALTH_CHECK, slice_from_buf(&request), &options, on_answer,
-                        member);
+        rpc_client_call(member->client, RPC_HEALTH_CHECK, slice_from_buf(&request), &options,
+                        on_answer, member);
     }
     rpc_loop_wait(bootstrap->loop, &round->ended);
     buf_done(&request);
@@ -166,6 +165,7 @@ enum status bootstrap_decide(const struct bootstrap_config *config, struct buf *
     struct rpc_server *server = rpc_server_new(bootstrap.loop, &port);
     bootstrap.health = rpc_health_new(server);
     rpc_health_set(bootstrap.health, SERVICE, false);
+    cold_upgrade_announce(bootstrap.health);
     enum status status = rpc_server_start(server, error);
     if (status == STATUS_OK) {
         const enum verdict verdict = await_verdict(&bootstrap);

@@ -26,6 +26,7 @@
 #include "rpc/security/tls/tls.h"
 #include "rpc/standard/services.h"
 #include "server/client_loops.h"
+#include "server/cold_upgrade.h"
 #include "server/isolation_watch.h"
 #include "server/startup.h"
 #include "server/systemd.h"
@@ -455,6 +456,7 @@ static enum status open_all(struct daemon *daemon, struct buf *error) {
     client_share_unref(config.share);
     rpc_core_bound_calls(client_share_view(rpc_server_client_share(daemon->server)).bytes);
     daemon->health = rpc_health_new(daemon->server);
+    cold_upgrade_announce(daemon->health);
     daemon->reflection = rpc_reflection_new(daemon->server);
     rpc_metrics_serve(daemon->server);
     if (role->principal != PRINCIPAL_PLACEMENT)

@@ -28,6 +28,7 @@
 #include "rpc/security/policy_source.h"
 #include "server/bootstrap.h"
 #include "server/cluster_metrics.h"
+#include "server/cold_upgrade.h"
 #include "server/daemon.h"
 #include "server/disk_watch.h"
 #include "server/startup.h"
@@ -264,7 +265,7 @@ static struct storage_rocksdb_config engine_config(const struct placement_option
         .block_cache_bytes = BLOCK_CACHE_BYTES,
         .write_buffer_bytes = WRITE_BUFFER_BYTES,
         .min_free_bytes = options->min_free_bytes,
-        .before_conversion = cold_upgrade_check_nodes,
+        .before_conversion = cold_upgrade_before_member_converts,
         .way_out_when_damaged =
             "do not repair it or start an empty placement at this address: check the disk, set "
             "the directory aside, and replace this member, or --restore the last backup "
@@ -415,7 +416,8 @@ static enum status start_member(struct placement_process *process, struct buf *e
 
 static enum status open_member(void *ctx, struct buf *error) {
     struct placement_process *process = ctx;
-    enum status status = settle_identity(process, error);
+    enum status status = cold_upgrade_check_cluster(process->daemon.engine, error);
+    if (!status) status = settle_identity(process, error);
     if (status) return status;
     process->members =
         member_service_new(process->daemon.loop, process->daemon.server, clock_system());
@@ -464,6 +466,15 @@ static void render_state(void *ctx, struct buf *out) {
     cluster_metrics_render(process->driver, rpc_loop_now_us(process->daemon.loop), out);
 }
 
+static void leave_old_leader(struct placement_process *process) {
+    struct buf why = {0};
+    cold_upgrade_explain(&why);
+    log_error("refused", "data_dir=%s reason=\"an old member leads placement, and %s\"",
+              process->options.data_dir, buf_text(&why));
+    buf_done(&why);
+    daemon_fail(&process->daemon);
+}
+
 static void follow_state(struct rpc_turn_hook *hook) {
     struct placement_process *process = CONTAINER_OF(hook, struct placement_process, state_hook);
     enum status status =
@@ -472,6 +483,8 @@ static void follow_state(struct rpc_turn_hook *hook) {
     if (status != STATUS_OK)
         fatal("cannot store the member's identity in %s: %s", process->options.data_dir,
               status_text(status));
+    if (placement_driver_has_old_leader(process->driver) && process->daemon.state != DAEMON_STOPPED)
+        leave_old_leader(process);
     if (!process->flags_checked) /* a member that joins learns the state only by and by */
         process->flags_checked = placement_log_ignored(process->driver, process->options.given);
 }

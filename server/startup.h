@@ -8,6 +8,7 @@
 #include "base/status.h"
 #include "placement/state/backup.h"
 #include "rpc/grpc/loop.h"
+#include "server/cold_upgrade.h"
 #include "server/identity/member_identity.h"
 #include "storage/engine.h"
 
@@ -22,21 +23,6 @@ enum status advertise_check(const char *listen, const char *advertise, const cha
 /* The same for a node's --advertise-client, which may be empty. */
 enum status advertise_check_client(const char *advertise, bool serves_clients,
                                    struct buf *error) MUST_CHECK;
-
-/* cold_upgrade.c: keeps a rolling upgrade from release d9f6cc8c from becoming a trap. That release
- * cannot work with this one, and refuses a directory once this one has converted it. So before the
- * conversion a server asks the rest of its cluster, and stops if any of it still runs that release.
- *
- * Both functions are a `before_conversion` of storage/rocksdb/rocksdb_engine.h. They ask in
- * plaintext, which is all that the release speaks. MISMATCH: `error` names the process, and the
- * ways out. */
-
-/* Asks the nodes that placement's state lists. `ctx` is not used. */
-enum status cold_upgrade_check_nodes(void *ctx, struct storage_engine *engine,
-                                     struct buf *error) MUST_CHECK;
-/* Asks placement. `ctx` is the text of its addresses, comma-separated. */
-enum status cold_upgrade_check_placement(void *ctx, struct storage_engine *engine,
-                                         struct buf *error) MUST_CHECK;
 
 /* placement_join.c: `flotilla placement --join`: how a fresh data directory becomes a member's. */
 

@@ -258,7 +258,7 @@ static void follow_leadership(struct placement_driver *driver) {
         placement_driver_fail_waiters(driver, STATUS_UNAVAILABLE);
         placement_driver_fail_timestamps(driver, STATUS_NOT_LEADER);
     } else if (!driver->serving_term && driver->applied.term == term &&
-               placement_driver_complete_arrival(driver)) {
+               placement_driver_complete_arrival(driver) && placement_driver_migrate(driver)) {
         begin_serving(driver);
     }
 }

@@ -149,6 +149,7 @@ static void apply_command(struct placement_driver *driver, const struct raft_ent
     buf_clear(&driver->text);
     struct placement_outcome outcome = {.text = &driver->text};
     placement_state_apply(&driver->state, &command, driver->effects, &outcome);
+    placement_driver_note_old_leader(driver, entry->id.term, &command);
     follow_command(driver, &command, &outcome);
     placement_driver_answer_waiter(driver, entry->id, &outcome);
     placement_driver_answer_admin(driver, entry->id, &command, &outcome);

@@ -84,6 +84,14 @@ void placement_driver_run_control(struct placement_driver *driver, struct placem
 void placement_driver_follow_control(struct placement_driver *driver,
                                      const struct placement_control *control);
 
+/* migration.c */
+
+/* Whether a new leader may begin to serve. Proposes the FINALIZE that has to come first. */
+bool placement_driver_migrate(struct placement_driver *driver);
+/* After each command is applied, with the term of its entry. */
+void placement_driver_note_old_leader(struct placement_driver *driver, uint64_t term,
+                                      const struct placement_command *command);
+
 /* driver_upgrade.c: when the leading member may finalize an upgrade. Inside placement/ only.
  *
  * FINALIZE is the first entry that an older program cannot read, so there is no way back once it is

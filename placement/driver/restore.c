@@ -53,8 +53,7 @@ static void skip_ahead(struct placement_backup *backup, const struct placement_r
     state->book_version += skipped * PLACEMENT_NODES_MAX;
     state->members = (struct placement_members){.next_id = state->members.next_id + skipped};
     backup->term += skipped;
-    if (feature_is_on(FEATURE_ADMIN_REQUEST_IDS, state->range_version))
-        state->answers.forgotten += skipped * ANSWERS_PER_S;
+    state->answers.forgotten += skipped * ANSWERS_PER_S;
     skip_history(state, skipped);
     placement_plaintext_restore(state, age_ms);
 }
@@ -69,7 +68,6 @@ static void confirm_birth(struct placement_state *state) {
 
 /* The nodes may have started again since the backup, or may still serve the former group. */
 static void unconfirm_nodes(struct placement_state *state) {
-    if (!feature_is_on(FEATURE_COPY_CHECKS, state->range_version)) return;
     for (uint32_t i = 0; i < state->node_count; i++) {
         state->nodes[i].predecessor = 0;
         state->nodes[i].unconfirmed = true;

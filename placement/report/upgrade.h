@@ -44,6 +44,9 @@ struct placement_driver;
 
 /* As far as this member has applied the log. */
 uint32_t placement_driver_cluster_version(const struct placement_driver *driver);
+/* Another member serves the cluster below CLUSTER_VERSION_OLDEST. This one must stop, because it
+ * would migrate the running cluster if it came to lead. */
+bool placement_driver_has_old_leader(const struct placement_driver *driver);
 
 /* The version that finalizing leads to: the newest that any process understands. */
 uint32_t placement_upgrade_target(const struct placement_upgrade *upgrade);

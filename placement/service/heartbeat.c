@@ -100,6 +100,13 @@ static enum status check_sender(struct placement_driver *driver,
                    request->node_id);
         return STATUS_NOT_FOUND;
     }
+    /* Its program is from before a migration, and will be refused. */
+    if (placement_program_of(slice_from_buf(&node->version), 0).cluster_version <
+        CLUSTER_VERSION_OLDEST) {
+        buf_printf(text, "the cluster was migrated: node %" PRIu64 " has to register again",
+                   request->node_id);
+        return STATUS_NOT_FOUND;
+    }
     if (!well_formed(request)) {
         buf_printf(text, "malformed heartbeat of node %" PRIu64, request->node_id);
         return STATUS_INVALID;

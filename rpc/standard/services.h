@@ -8,6 +8,9 @@
 /* health.c: grpc.health.v1.Health: Check and Watch, as load balancers and tools expect them.
  * Threads: the loop thread. */
 
+#define RPC_HEALTH_CHECK "/grpc.health.v1.Health/Check"
+#define RPC_HEALTH_FIELD 1U /* the request's service, and the response's status */
+
 struct rpc_health;
 
 /* Adds the service to a server that has not started yet. The server as a whole (service "") is

@@ -13,6 +13,7 @@ test_sources = files(
   'driver/joining_test.c',
   'driver/leadership_test.c',
   'driver/lease_test.c',
+  'driver/migration_test.c',
   'driver/pauses_test.c',
   'driver/plaintext_test.c',
   'driver/range_ids_test.c',

@@ -265,21 +265,6 @@ Test(placement_admin_requests, a_request_takes_over_an_equal_operator_of_the_pla
     cr_assert_eq(planner_operator(driver->planning.planner, 1)->scheduler, PLAN_BY_HAND);
 }
 
-Test(placement_admin_requests, followers_are_pinned_only_when_all_members_understand_it) {
-    struct placement_rule rule = {
-        .replicas = 3, .replicas_in = TEXT("zone=a"), .leader_in = TEXT("zone=a")};
-    announce_founders(PLACEMENT_COMMAND_VERSION_ADMIN);
-    cr_assert_eq(ASK(RULE_SET, .rule = rule), STATUS_OK);
-    rule.followers_only = true;
-    cr_assert(ASK(RULE_SET, .rule = rule) == STATUS_INVALID && strstr(result.text, "upgrade"));
-    announce_founders(PLACEMENT_COMMAND_VERSION_FOLLOWERS);
-    cr_assert_eq(ASK(RULE_SET, .rule = rule), STATUS_OK);
-    call_join((struct placement_join_request){.uuid = {{9}},
-                                              .command_version = PLACEMENT_COMMAND_VERSION_ADMIN},
-              &result);
-    cr_assert_eq(settled(&result), STATUS_MISMATCH);
-}
-
 Test(placement_admin_requests, a_drained_node_counts_as_gone) {
     cr_assert_eq(SET_STATE("2", "draining", false), STATUS_OK);
     cr_assert_eq(SET_STATE("3", "draining", false), STATUS_UNAVAILABLE, "the map is incomplete");

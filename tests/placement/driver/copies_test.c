@@ -18,7 +18,6 @@ static uint64_t found_ids; /* bits */
 static void setup(void) {
     calls_begin();
     announce_founders(PLACEMENT_COMMAND_VERSION);
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
     group_run(&group, 200000);
 }
 

@@ -428,14 +428,6 @@ Test(placement_plans, repairs_a_replica_on_a_forgotten_node) {
     cr_assert(all_current, "the forgotten node is not waited for");
 }
 
-/* A node that lost its labels would get replicas that belong in another zone. */
-Test(placement_plans, labels_wait_for_all_founders) {
-    struct placement_register_request request = group_node(4);
-    request.labels = SLICE_LITERAL("zone=a");
-    begin(3, 3, 0);
-    cr_assert_eq(group_register(&group, &request).status, STATUS_UNAVAILABLE);
-}
-
 /* A leader that was frozen still believes to lead when it thaws, and may have a successor. */
 Test(placement_plans, only_the_lease_holder_gives_ids) {
     begin(3, 3, 0);

@@ -77,12 +77,9 @@ static uint32_t drained_in_map(void) {
     return map.unfit.drained_count;
 }
 
-Test(placement_heartbeat, nodes_and_routers_hear_who_is_drained_from_version_10) {
+Test(placement_heartbeat, nodes_and_routers_hear_who_is_drained) {
     commit_node_state(2, PLACEMENT_NODE_DRAINING);
     commit_node_state(3, PLACEMENT_NODE_REMOVING);
-    driver->state.range_version = feature_version(FEATURE_SERVICE_REPORTS) - 1;
-    cr_assert(BEAT(.node_id = 1).unfit.drained_count == 0 && drained_in_map() == 0);
-    driver->state.range_version++;
     const struct placement_unfit unfit = BEAT(.node_id = 1).unfit;
     cr_assert(unfit.drained_count == 2 && unfit.drained_ids[0] == 2 && unfit.drained_ids[1] == 3);
     cr_assert(unfit.count == 0 && drained_in_map() == 2);
@@ -94,7 +91,8 @@ Test(placement_heartbeat, a_forgotten_node_leaves_the_address_book) {
     cr_assert_eq(BEAT(.node_id = 1, .address_book_version = version).node_count, 0);
     commit_node_state(2, PLACEMENT_NODE_GONE);
     struct placement_heartbeat_reply reply = BEAT(.node_id = 1, .address_book_version = version);
-    cr_assert(reply.node_count == 2 && reply.nodes[1].node_id == 3 && reply.range_version == 1);
+    cr_assert(reply.node_count == 2 && reply.nodes[1].node_id == 3 &&
+              reply.range_version == CLUSTER_VERSION_OLDEST);
     cr_assert_eq(reply.nodes[1].incarnation, group_node(3).incarnation);
     cr_assert(group_status(&group).node_count == 2 && group_status(&group).registered_nodes == 2);
 }

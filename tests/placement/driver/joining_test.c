@@ -107,17 +107,6 @@ Test(placement_joining, an_address_is_taken_over_only_after_a_long_silence) {
     cr_assert_eq(listed(4).behind_entries, UINT64_MAX);
 }
 
-Test(placement_joining, a_learner_has_to_understand_new_commands_too) {
-    cr_assert(placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION_FIRST));
-    cr_assert_not(placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION));
-    add_learner();
-    cr_assert_not(placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION));
-    call_admin(
-        (struct placement_admin_request){.what = PLACEMENT_ADMIN_RULE_SET, .rule.replicas = 1},
-        &result);
-    cr_assert_eq(result.status, STATUS_INVALID);
-}
-
 Test(placement_joining, frames_are_taken_from_members_and_possible_newcomers) {
     cr_assert_eq(JOIN(.uuid = {{9}}), STATUS_OK);
     cr_assert(placement_driver_knows_member(driver, 4));

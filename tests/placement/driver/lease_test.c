@@ -73,22 +73,6 @@ Test(placement_lease, promises_outlast_restarts_with_a_shorter_time_out) {
     cr_assert_lt(time_to_leader_us(), SECOND_US, "the record was lowered");
 }
 
-/* The program that a member may go back to keeps still for the usual time only. */
-Test(placement_lease, stays_short_until_the_upgrade_is_final) {
-    restart_all(LONG_TICKS);
-    (void)time_to_leader_us();
-    group_run(&group, SECOND_US);
-    cr_assert_lt(driver->state.range_version, 5);
-    cr_assert(placement_driver_may_answer(driver));
-    group.cut[driver->config.member_id] = true;
-    group_run(&group, PLACEMENT_PROMISE_USUAL_US);
-    cr_assert(raft_role(driver->raft) == RAFT_LEADER && !placement_driver_may_answer(driver));
-
-    driver->state.range_version = 5;
-    placement_promise_follow(driver);
-    cr_assert_eq(raft_declared_promise_us(driver->raft), LONG_TICKS * group.config.tick_us);
-}
-
 /* Without a lease the leader refuses heartbeats. It must not take the nodes for dead. */
 Test(placement_lease, no_recovery_is_advised_for_the_leaders_own_deafness) {
     struct placement_status status;
@@ -101,13 +85,15 @@ Test(placement_lease, no_recovery_is_advised_for_the_leaders_own_deafness) {
         call_as_leader(1, &driver->state.ranges[i].descriptor);
     group_run(&group, SECOND_US / 2);
     group.cut[driver->config.member_id] = true;
-    for (uint32_t i = 0; i < 50; i++) {
-        if (i == 45) group.cut[driver->config.member_id] = false;
-        group_run(&group, SECOND_US / 10);
+    uint32_t deaf_ticks = 0;
+    while (raft_role(driver->raft) == RAFT_LEADER) {
+        deaf_ticks += !placement_driver_may_answer(driver);
+        for (uint64_t node = 1; node <= 3; node++)
+            call_heartbeat((struct placement_heartbeat_request){.node_id = node});
         placement_driver_status(driver, group.now_us, &status);
-        cr_assert_eq(status.leader_member, status.member_id);
         for (uint32_t j = 0; j < status.problem_count; j++)
             cr_assert_null(strstr(status.problems[j].text, "unsafe-recover"));
+        group_run(&group, group.config.tick_us);
     }
-    cr_assert(status.serves);
+    cr_assert_gt(deaf_ticks * group.config.tick_us, group.config.silence_ms * 1000);
 }

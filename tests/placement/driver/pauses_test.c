@@ -6,11 +6,6 @@
 
 static struct result result;
 
-static void finalize(void) {
-    commit_command((struct placement_command){
-        .kind = PLACEMENT_FINALIZE, .cluster_version = feature_version(FEATURE_TIMED_PAUSES)});
-}
-
 static void setup(void) {
     calls_begin();
     cr_assert_eq(placement_driver_propose_setting(driver, PLACEMENT_PAUSED_KEY, TEXT("none")),
@@ -38,7 +33,6 @@ static uint32_t paused_after(uint64_t seconds) {
 }
 
 Test(placement_pauses, each_pause_ends_at_its_own_time_under_any_leader) {
-    finalize();
     cr_assert_eq(pause_now("all 5s"), STATUS_OK);
     cr_assert(strstr(result.text, "\"resumes_in_ms\":5000"), "%s", result.text);
     cr_assert_eq(pause_now("repair 10s"), STATUS_OK);
@@ -54,7 +48,6 @@ Test(placement_pauses, each_pause_ends_at_its_own_time_under_any_leader) {
 }
 
 Test(placement_pauses, an_end_does_not_undo_a_pause_that_is_on_its_way) {
-    finalize();
     cr_assert_eq(pause_now("repair,merge 5s"), STATUS_OK);
     begin_pause("repair");
     group.wall_ms += 6000;
@@ -62,10 +55,7 @@ Test(placement_pauses, an_end_does_not_undo_a_pause_that_is_on_its_way) {
     cr_assert_eq(paused_after(1), REPAIR);
 }
 
-Test(placement_pauses, a_duration_must_be_sound_and_needs_its_cluster_version) {
-    cr_assert_eq(pause_now("repair 5s"), STATUS_INVALID);
-    cr_assert(strstr(result.text, "cluster version 9"), "%s", result.text);
-    finalize();
+Test(placement_pauses, a_duration_must_be_sound) {
     static const char *const bad[] = {"repair 0s", "repair 366d", "repair x", " 5s", "repair@5"};
     for (size_t i = 0; i < COUNT(bad); i++)
         cr_assert_eq(pause_now(bad[i]), STATUS_INVALID, "%s", bad[i]);

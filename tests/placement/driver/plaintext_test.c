@@ -39,11 +39,6 @@ static void bear_with_tls(void) {
     bear(CLUSTER_VERSION_NEWEST);
 }
 
-static void finalize(void) {
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE,
-                                              .cluster_version = CLUSTER_VERSION_NEWEST});
-}
-
 /* All clocks go on, and the members then have a moment to notice. */
 static void pass(uint64_t us) {
     group.now_us += us;
@@ -106,17 +101,6 @@ Test(placement_plaintext, a_plaintext_cluster_grants_none_and_delays_nobody) {
     restart_all();
     cr_assert(plaintext_gets_map());
     require_tls(true);
-    expect_leases_only_after_the_window();
-}
-
-Test(placement_plaintext, an_upgraded_cluster_counts_from_its_finalization) {
-    require_tls(true);
-    bear(CLUSTER_VERSION_AUTOMATIC);
-    pass(61 * SECOND_US);
-    pass(48 * HOUR_US);
-    cr_assert_not(gets_lease());
-    cr_assert_leq(driver->state.command_version, PLACEMENT_COMMAND_VERSION_AUTOMATIC);
-    finalize();
     expect_leases_only_after_the_window();
 }
 

@@ -1,4 +1,6 @@
 /* Registration and birth in rare orders of events. */
+#include <stdio.h>
+
 #include "tests/placement/harness/calls.h"
 
 static struct result result;
@@ -19,7 +21,10 @@ static void register_nodes(uint64_t count) {
 
 Test(placement_registration, what_is_malformed_is_refused_for_good) {
     struct placement_register_request bad[9], good = group_node(1);
-    good.version = letters(PLACEMENT_VERSION_BYTES_MAX);
+    char longest[PLACEMENT_VERSION_BYTES_MAX + 1];
+    (void)snprintf(longest, sizeof(longest), "%0*d/cluster-10",
+                   (int)(sizeof(longest) - sizeof("/cluster-10")), 7);
+    good.version = slice_from_text(longest);
     for (size_t i = 0; i < COUNT(bad); i++)
         bad[i] = good;
     bad[0].version = letters(PLACEMENT_VERSION_BYTES_MAX + 1);
@@ -93,20 +98,6 @@ Test(placement_registration, a_name_that_was_taken_meanwhile_is_refused_when_app
     call_register(first, &winner);
     cr_assert_eq(ask(second), STATUS_EXISTS);
     cr_assert(winner.id == 1 && driver->state.node_count == 1 && driver->view.nodes.count == 1);
-}
-
-Test(placement_registration, names_stay_out_of_a_log_that_older_members_read) {
-    struct placement_register_request request = group_node(1);
-    request.name = TEXT("one");
-    cr_assert_eq(ask(request), STATUS_OK);
-    request.labels = TEXT("zone=a");
-    cr_assert_eq(ask(request), STATUS_UNAVAILABLE);
-    announce_founders(PLACEMENT_COMMAND_VERSION_FIRST);
-    cr_assert_eq(ask(request), STATUS_OK);
-    cr_assert_eq(driver->state.command_version, PLACEMENT_COMMAND_VERSION_FIRST);
-    announce_founders(PLACEMENT_COMMAND_VERSION);
-    cr_assert_eq(ask(request), STATUS_OK);
-    cr_assert(reads(group_status(&group).nodes[0].labels, "zone=a"));
 }
 
 Test(placement_registration, a_node_is_unfit_only_while_its_directory_is_an_old_one) {

@@ -1,5 +1,4 @@
-/* Until an upgrade is finalized, placement replicates nothing that release 747247ff cannot read or
- * would raise the cluster version by. */
+/* Until an upgrade is finalized, placement replicates nothing that the last release cannot read. */
 #include <stdio.h>
 
 #include "base/prng.h"
@@ -8,7 +7,7 @@
 #include "placement/service/service.h"
 #include "tests/placement/harness/calls.h"
 
-#define OLD CLUSTER_VERSION_AUTOMATIC
+#define OLD CLUSTER_VERSION_OLDEST
 #define NEW CLUSTER_VERSION_NEWEST
 
 static struct placement_register_request nodes[4]; /* by id: the process that started last */
@@ -90,7 +89,7 @@ Test(placement_upgrade, a_new_cluster_is_final_from_its_birth) {
 }
 
 Test(placement_upgrade, an_old_member_keeps_a_new_cluster_open) {
-    announce_founders(PLACEMENT_COMMAND_VERSION_AUTOMATIC);
+    announce_founders(PLACEMENT_COMMAND_VERSION_OF(OLD));
     bear(NEW);
     cr_assert_eq(version_told_to(1), OLD);
 }
@@ -105,7 +104,7 @@ Test(placement_upgrade, nothing_newer_is_replicated_before_finalizing) {
     for (uint32_t i = 0; i < 3; i++)
         cr_assert_eq(driver->state.nodes[i].range_version, OLD);
     cr_assert_eq(version_told_to(1), OLD);
-    cr_assert_leq(driver->state.command_version, PLACEMENT_COMMAND_VERSION_AUTOMATIC);
+    cr_assert_eq(driver->state.command_version, PLACEMENT_COMMAND_VERSION_OF(OLD));
     cr_assert_not(placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION));
     cr_assert_eq(start(1, OLD), STATUS_OK);
 }
@@ -181,24 +180,11 @@ Test(placement_upgrade, finalizing_survives_restarts_and_is_done_once) {
     cr_assert(result.answered && result.status == STATUS_OK && last_index() == before);
 }
 
-/* Release 0.2.0 has finalized its own version, and may come back until the next one is. */
-Test(placement_upgrade, a_finalized_cluster_is_finalized_again_for_the_next_version) {
-    const uint32_t released = 5;
+Test(placement_upgrade, a_new_cluster_admits_no_program_below_the_oldest_version) {
     struct result result;
-    bear(released);
-    commit_command(
-        (struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = released});
-    announce_founders(PLACEMENT_COMMAND_VERSION);
-    expect_refusal("node 1 at 10.0.0.1:7101 runs an old binary");
-    cr_assert_eq(start(1, NEW), STATUS_OK);
-    cr_assert_eq(version_told_to(1), released);
-    cr_assert_eq(driver->state.command_version, PLACEMENT_COMMAND_VERSION_OF(released));
-    cr_assert_eq(start(1, released), STATUS_OK);
-    cr_assert_eq(start(1, NEW), STATUS_OK);
-    begin_finalize(&result);
-    cr_assert_eq(settled(&result), STATUS_OK);
-    cr_assert_eq(version_told_to(1), NEW);
-    cr_assert_eq(start(1, released), STATUS_MISMATCH);
+    cr_assert_eq(start(1, OLD - 1), STATUS_MISMATCH);
+    call_join(join_of(1, OLD - 1), &result);
+    cr_assert(settled(&result) == STATUS_MISMATCH && strstr(result.text, "too old"));
 }
 
 Test(placement_upgrade, a_node_of_a_later_release_waits_for_placement) {
@@ -355,15 +341,21 @@ Test(placement_upgrade, any_announcement_is_read_back) {
             buf_append_byte(&text, (uint8_t)alphabet[prng_below(&prng, sizeof(alphabet) - 1)]);
         const struct placement_program program = {slice_from_buf(&text),
                                                   NEW + (uint32_t)prng_below(&prng, 1000)};
-        cr_assert_eq(placement_program_announce(program, &announced), OLD);
+        cr_assert_eq(placement_program_announce(program, &announced), CLUSTER_VERSION_AUTOMATIC);
         cr_assert_leq(announced.len, PLACEMENT_VERSION_BYTES_MAX);
-        struct placement_program read = placement_program_of(slice_from_buf(&announced), OLD);
+        struct placement_program read =
+            placement_program_of(slice_from_buf(&announced), CLUSTER_VERSION_AUTOMATIC);
         cr_assert_eq(read.cluster_version, program.cluster_version);
         cr_assert(slice_has_prefix(program.version, read.version));
     }
-    cr_assert_eq(placement_program_of(TEXT("0.1.0~959.g747247"), OLD).cluster_version, OLD);
-    cr_assert_eq(placement_program_of(TEXT("/cluster-"), OLD).cluster_version, OLD);
-    cr_assert_eq(placement_program_of(TEXT("/cluster-4294967301"), OLD).cluster_version, OLD);
+    cr_assert_eq(
+        placement_program_of(TEXT("0.1.0~959.g747247"), CLUSTER_VERSION_AUTOMATIC).cluster_version,
+        CLUSTER_VERSION_AUTOMATIC);
+    cr_assert_eq(placement_program_of(TEXT("/cluster-"), CLUSTER_VERSION_AUTOMATIC).cluster_version,
+                 CLUSTER_VERSION_AUTOMATIC);
+    cr_assert_eq(placement_program_of(TEXT("/cluster-4294967301"), CLUSTER_VERSION_AUTOMATIC)
+                     .cluster_version,
+                 CLUSTER_VERSION_AUTOMATIC);
     buf_done(&text);
     buf_done(&announced);
 }
@@ -377,16 +369,6 @@ static enum status set_setting(const char *name, const char *value) {
     return settled(&result);
 }
 
-static enum status set_spreading(const char *value) {
-    return set_setting(SETTING_SPREAD_LEASES, value);
-}
-
-static bool told_to_spread(void) {
-    return call_heartbeat((struct placement_heartbeat_request){.node_id = 1,
-                                                               .incarnation = nodes[1].incarnation})
-        .spreading;
-}
-
 /* What a node with these flags makes of the next answer. */
 static struct cluster_settings heard_with(struct cluster_settings flags) {
     const struct placement_heartbeat_request request = {.node_id = 1,
@@ -395,40 +377,15 @@ static struct cluster_settings heard_with(struct cluster_settings flags) {
     return flags;
 }
 
-Test(placement_upgrade, nodes_hear_their_settings_which_wait_for_finalizing) {
+Test(placement_upgrade, nodes_hear_their_settings) {
     const struct cluster_settings flags = {.retention_ms = 5, .request_window_ms = 6};
-    struct result result;
     roll();
-    cr_assert_eq(set_setting("retention", "1h"), STATUS_INVALID);
-    cr_assert_eq(set_setting("request-window", "1h"), STATUS_INVALID);
-    cr_assert_eq(set_setting("retention", ""), STATUS_OK);
-    for (uint64_t id = 1; id <= 3; id++)
-        version_told_to(id);
-    begin_finalize(&result);
-    cr_assert_eq(settled(&result), STATUS_OK);
     cr_assert_eq(set_setting("retention", "1h"), STATUS_OK);
     cr_assert_eq(set_setting("moves", "9"), STATUS_OK);
-    cr_assert_eq(set_spreading("on"), STATUS_OK);
+    cr_assert_eq(set_setting(SETTING_SPREAD_LEASES, "on"), STATUS_OK);
     struct cluster_settings heard = heard_with(flags);
     cr_assert(heard.retention_ms == 3600000 && heard.spread_leases);
     cr_assert(heard.request_window_ms == 6 && heard.moves_max == 0);
     cr_assert_eq(set_setting("retention", ""), STATUS_OK);
     cr_assert_eq(heard_with(flags).retention_ms, 5);
-}
-
-Test(placement_upgrade, only_the_operator_spreads_leases_and_only_after_finalizing) {
-    struct result result;
-    roll();
-    cr_assert_eq(set_spreading("off"), STATUS_OK);
-    cr_assert_eq(set_spreading("on"), STATUS_INVALID);
-    for (uint64_t id = 1; id <= 3; id++)
-        version_told_to(id);
-    begin_finalize(&result);
-    cr_assert_eq(settled(&result), STATUS_OK);
-    cr_assert_not(told_to_spread());
-    cr_assert_eq(set_spreading("yes"), STATUS_INVALID);
-    cr_assert_eq(set_spreading("on"), STATUS_OK);
-    cr_assert(told_to_spread());
-    cr_assert_eq(set_spreading("off"), STATUS_OK);
-    cr_assert_not(told_to_spread());
 }

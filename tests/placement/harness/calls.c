@@ -72,6 +72,7 @@ void call_register(struct placement_register_request request, struct result *res
 
 void call_join(struct placement_join_request request, struct result *result) {
     *result = (struct result){0};
+    if (!request.command_version) request.command_version = PLACEMENT_COMMAND_VERSION;
     placement_driver_join(driver, &request, group.now_us, joined, result);
 }
 
@@ -134,6 +135,19 @@ void announce_founders(uint32_t command_version) {
                   &result);
         cr_assert_eq(settled(&result), STATUS_OK);
         cr_assert_eq(result.id, id);
+    }
+}
+
+void set_back_version(uint32_t cluster_version) {
+    group_run(&group, 100000);
+    for (uint32_t i = 0; i < group.count; i++) {
+        struct placement_state *state = &group.members[i].driver->state;
+        struct storage_engine *engine = group.members[i].engine;
+        struct storage_batch *batch = storage_batch_new(engine);
+        state->range_version = cluster_version;
+        placement_state_replace_records(state, batch);
+        cr_assert_eq(storage_write(engine, batch, STORAGE_SYNCED), STATUS_OK);
+        storage_batch_free(batch);
     }
 }
 

@@ -40,6 +40,9 @@ void commit_command(struct placement_command command);
 void commit_node_state(uint64_t node_id, enum placement_node_state state);
 /* Every founder gets its record. Member i is at "member:i", and its uuid begins with i. */
 void announce_founders(uint32_t command_version);
+/* Makes the members' state, also the stored one, that of an old release. The leader goes on, and so
+ * writes a log that is applied by the rules of that version. */
+void set_back_version(uint32_t cluster_version);
 /* From now on Raft drops proposals. The group must not run any more. */
 void fill_log(void);
 struct group_member *follower(uint32_t number); /* 0 or 1: the founders beside `driver` */

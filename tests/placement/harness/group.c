@@ -267,7 +267,8 @@ bool group_ask_join(struct group *group, const struct placement_join_request *re
 }
 
 static struct placement_join_request directory_of(uint32_t member) {
-    struct placement_join_request request = {.name = SLICE_LITERAL("somebody")};
+    struct placement_join_request request = {.name = SLICE_LITERAL("somebody"),
+                                             .command_version = PLACEMENT_COMMAND_VERSION};
     memset(request.uuid.bytes, (int)member + 1, sizeof(request.uuid.bytes));
     return request;
 }
@@ -307,8 +308,8 @@ struct placement_register_request group_node(uint64_t number) {
     struct placement_register_request request = {
         .incarnation = placement_incarnation(1, number),
         .address = slice_from_text(addresses[number]),
-        .version = slice_from_text("0.1.0"),
-        .range_version = 1,
+        .version = slice_from_text("0.7.0/cluster-10"),
+        .range_version = CLUSTER_VERSION_AUTOMATIC,
     };
     memset(request.uuid.bytes, (int)number, sizeof(request.uuid.bytes));
     request.uuid.bytes[1] += (uint8_t)(number / 256);

@@ -6,7 +6,6 @@ static struct buf reply_bytes;
 
 void fixture_begin(void) {
     calls_begin();
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 5});
 }
 
 void fixture_end(void) {

@@ -27,7 +27,6 @@ Test(placement_holds, without_holds_the_permitted_point_delays_no_node) {
 
 Test(placement_holds, the_setting_counts_more_than_the_retention_that_nodes_report) {
     struct result result;
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
     beat_for_ms(1000);
     call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_SETTING_SET,
                                                 .key = SLICE_LITERAL("retention"),
@@ -95,14 +94,14 @@ Test(placement_holds, a_late_request_does_not_lower_the_note_of_a_backup) {
 
 Test(placement_holds, only_moving_keeps_a_hold_from_expiring) {
     struct history_hold stuck = feed("stuck"), moving = feed("moving");
-    stuck.lifetime_ms = moving.lifetime_ms = 1400;
+    stuck.lifetime_ms = moving.lifetime_ms = 14000;
     moving = acquire(moving);
     for (; stuck.owner <= 3; stuck.owner++) {
         stuck = acquire(stuck);
         cr_assert_eq(on_hold(CONTROL_MOVE, stuck), STATUS_OK);
         moving.ts = now_ts();
         cr_assert_eq(on_hold(CONTROL_MOVE, moving), STATUS_OK);
-        beat_for_ms(500);
+        beat_for_ms(5000);
     }
     cr_assert_gt(beat_for_ms(200), stuck.ts);
     cr_assert_eq(on_hold(CONTROL_MOVE, moving), STATUS_OK);
@@ -122,9 +121,6 @@ static bool awaits_copies_of_manifest(struct history_hold hold) {
 }
 
 Test(placement_holds, a_backup_waits_for_copies_when_it_is_new_and_after_a_long_silence) {
-    commit_command(
-        (struct placement_command){.kind = PLACEMENT_FINALIZE,
-                                   .cluster_version = feature_version(FEATURE_RESTORED_PLACEMENT)});
     beat_for_ms(1000);
     const struct history_hold hold = acquire((struct history_hold){
         .name = TEXT("backup/1"), .kind = HISTORY_HOLD_CONTINUOUS_BACKUP, .owner = now_ts()});
@@ -138,9 +134,6 @@ Test(placement_holds, a_backup_waits_for_copies_when_it_is_new_and_after_a_long_
 }
 
 Test(placement_holds, a_new_feed_outlives_its_wait_for_nodes_that_have_just_died) {
-    commit_command(
-        (struct placement_command){.kind = PLACEMENT_FINALIZE,
-                                   .cluster_version = feature_version(FEATURE_RESTORED_PLACEMENT)});
     const uint64_t heartbeat_ms = driver->config.node_heartbeat_ms;
     beat_for_ms(heartbeat_ms);
     struct history_hold hold = feed("a");
@@ -230,17 +223,6 @@ Test(placement_holds, the_status_tells_the_newest_backup_and_each_feed) {
     buf_done(&text);
 }
 
-Test(placement_holds_upgrade, no_hold_reaches_back_before_it, .init = calls_begin,
-     .fini = fixture_end) {
-    struct history_hold hold = feed("a");
-    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_UNSUPPORTED);
-    hold.ts = beat_for_ms(200) - 1;
-    cr_assert_leq(driver->state.command_version, PLACEMENT_COMMAND_VERSION_AUTOMATIC);
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 5});
-    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_COMPACTED);
-    cr_assert_gt(beat_for_ms(200), hold.ts);
-}
-
 static struct history_hold feed_of(const char *tenant, const char *name) {
     struct history_hold hold = feed(name);
     hold.tenant = slice_from_text(tenant);
@@ -248,7 +230,6 @@ static struct history_hold feed_of(const char *tenant, const char *name) {
 }
 
 Test(placement_holds, a_tenant_gains_nothing_by_creeping_also_across_a_crash) {
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
     struct history_hold hold = feed_of("tess", "a");
     hold.lifetime_ms = 60000;
     hold = acquire(hold);
@@ -265,7 +246,6 @@ Test(placement_holds, a_tenant_gains_nothing_by_creeping_also_across_a_crash) {
 }
 
 static struct history_hold scan_of(const char *user) {
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
     beat_for_ms(1000);
     struct history_hold hold = feed_of(user, HISTORY_HOLD_SCAN_PREFIX "a");
     hold.kind = HISTORY_HOLD_BACKUP;
@@ -323,7 +303,6 @@ Test(placement_holds, scans_keep_no_feed_out) {
 }
 
 Test(placement_holds, tenants_leave_room_for_others) {
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
     for (uint32_t i = 0; i < HISTORY_HOLDS_OF_ALL_TENANTS_MAX; i++) {
         char name[16];
         snprintf(name, sizeof(name), "f%u", i);
@@ -333,14 +312,9 @@ Test(placement_holds, tenants_leave_room_for_others) {
     acquire(feed("a"));
 }
 
-/* ---- from cluster version 9 on ---- */
+/* ---- outages ---- */
 
 #define MINUTE_MS UINT64_C(60000)
-
-static void finalize_uptime(void) {
-    commit_command((struct placement_command){
-        .kind = PLACEMENT_FINALIZE, .cluster_version = feature_version(FEATURE_UPTIME_HOLDS)});
-}
 
 static void switch_off_for_ms(uint64_t ms) {
     group.wall_ms += ms;
@@ -373,7 +347,6 @@ static void run_two_feeds(void) {
 }
 
 Test(placement_holds, outages_do_not_count_against_a_hold) {
-    finalize_uptime();
     run_two_feeds();
     switch_off_for_ms(2 * HISTORY_HOLD_LIFETIME_MS);
     run_two_feeds();
@@ -387,7 +360,6 @@ Test(placement_holds, outages_do_not_count_against_a_hold) {
 }
 
 Test(placement_holds, a_hold_expires_on_time_although_placement_keeps_restarting) {
-    finalize_uptime();
     run_two_feeds();
     for (int i = 0; i < 12; i++) {
         switch_off_for_ms(MINUTE_MS / 6);
@@ -397,18 +369,17 @@ Test(placement_holds, a_hold_expires_on_time_although_placement_keeps_restarting
 }
 
 Test(placement_holds, a_hold_expires_although_the_cluster_is_mostly_off) {
-    finalize_uptime();
     run_two_feeds();
     for (int i = 0; i < 5; i++)
         switch_off_for_ms(60 * MINUTE_MS);
     cr_assert_eq(active_holds(), 0);
 }
 
-/* Members of the last release apply the same log. */
-Test(placement_holds, outages_count_before_the_upgrade_is_finalized) {
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 8});
+Test(placement_holds, outages_count_in_a_log_of_version_8) {
+    set_back_version(8);
     run_two_feeds();
-    switch_off_for_ms(3 * MINUTE_MS);
+    const uint64_t later_ts = now_ts() + TS_OF_MS(3 * MINUTE_MS);
+    commit_command((struct placement_command){.kind = PLACEMENT_PERMIT, .permit = {later_ts, 1}});
     cr_assert_eq(active_holds(), 0);
 }
 
@@ -420,7 +391,6 @@ static void tell_of_scan(struct history_hold hold, const char *router, bool has_
 
 Test(placement_holds, a_shared_hold_ends_with_the_scans_of_the_last_router) {
     const struct history_hold hold = scan_of("tess");
-    finalize_uptime();
     beat_for_ms(RETENTION_MS / 4);
     tell_of_scan(hold, "router-1", false);
     tell_of_scan(hold, "router-2", false);

@@ -5,12 +5,7 @@
 #include "tests/placement/harness/same_state.h"
 #include "tests/placement/history/fixture.h"
 
-static void begin_final(void) {
-    fixture_begin();
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 9});
-}
-
-TestSuite(placement_once, .fini = fixture_end);
+TestSuite(placement_once, .init = fixture_begin, .fini = fixture_end);
 
 static struct placement_request_id new_id(void) {
     struct placement_request_id id = {.client = prng_next(&group.prng) | 1, .serial = 1};
@@ -31,17 +26,7 @@ static enum status set_moves(struct placement_request_id id, const char *value) 
     return settled(&result);
 }
 
-/* A member of the last release could not read such an entry. */
-Test(placement_once, logs_no_id_before_version_9, .init = fixture_begin) {
-    struct placement_request_id id = new_id();
-    cr_assert_eq(id.since, 0);
-    id.since = 1;
-    const uint64_t index = last_index();
-    cr_assert_eq(set_moves(id, "7"), STATUS_UNKNOWN_OUTCOME);
-    cr_assert_eq(last_index(), index);
-}
-
-Test(placement_once, refuses_what_is_older_than_its_memory, .init = begin_final) {
+Test(placement_once, refuses_what_is_older_than_its_memory) {
     const struct placement_request_id first = new_id();
     cr_assert_eq(set_moves(first, "7"), STATUS_OK);
     const struct placement_request_id slow = new_id();
@@ -59,7 +44,7 @@ Test(placement_once, refuses_what_is_older_than_its_memory, .init = begin_final)
 }
 
 /* The lost group may have answered it. */
-Test(placement_once, refuses_ids_from_before_a_restore, .init = begin_final) {
+Test(placement_once, refuses_ids_from_before_a_restore) {
     cr_assert_eq(set_moves(new_id(), "7"), STATUS_OK);
     const struct placement_request_id id = new_id();
     struct placement_backup backup = {0};

@@ -60,12 +60,12 @@ static uint64_t phase_after_a_restore(void) {
     return driver->state.history.restore_phase;
 }
 
-Test(placement_restoring, the_phase_only_counts_before_version_7) {
+Test(placement_restoring, the_phase_only_counts_in_a_log_of_version_6) {
+    set_back_version(6);
     cr_assert_eq(phase_after_a_restore(), 2);
 }
 
 Test(placement_restoring, the_phase_keeps_the_moment_of_opening) {
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
     uint64_t before_ts = now_ts(), phase = phase_after_a_restore();
     cr_assert(phase % 2 == 0 && before_ts < phase && phase < now_ts());
 }
@@ -147,17 +147,7 @@ Test(placement_restoring, the_configuration_comes_back_beside_what_the_cluster_h
     cr_assert(reads(placement_options_get(&state->options, TEXT("transfers")), "1"));
     cr_assert(reads(placement_options_get(&state->options, TEXT(SETTING_KEEP_LEAD)), ""));
     cr_assert_eq(placement_options_rule(&state->options, TEXT("x"))->replicas, 5);
-    cr_assert_eq(state->options.isolations.count, 0, "an older member could not read them");
-    buf_done(&backup);
-}
-
-Test(placement_restoring, isolated_prefixes_come_back_from_version_10_on) {
-    struct buf backup = back_up_and_lose_a_cluster();
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 10});
-    restore.backup = slice_from_buf(&backup);
-    pass(CONTROL_RESTORE_BEGIN);
-    pass(CONTROL_RESTORE_FINISH);
-    cr_assert_eq(placement_isolations_number(&driver->state.options.isolations, TEXT("x/1")), 1);
+    cr_assert_eq(placement_isolations_number(&state->options.isolations, TEXT("x/1")), 1);
     buf_done(&backup);
 }
 
@@ -172,18 +162,17 @@ Test(placement_restoring, a_backup_is_sent_again_only_when_the_configuration_has
 }
 
 Test(placement_restoring, placement_plans_no_merge_and_makes_no_backup_of_itself_meanwhile) {
-    const uint32_t below_version_6 = 1U << PLAN_PEERS;
     struct result result;
     set(TEXT("paused"), TEXT("none"));
     pass(CONTROL_RESTORE_BEGIN);
     beat_for_ms(300);
     cr_assert_eq(driver->planning.survey.view.settings.paused,
-                 below_version_6 | 1u << PLAN_MERGE | 1u << PLAN_HOT);
+                 1U << PLAN_MERGE | 1U << PLAN_HOT | 1U << PLAN_PEERS);
     call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_BACKUP}, &result);
     cr_assert_eq(settled(&result), STATUS_INVALID);
     pass(CONTROL_RESTORE_FINISH);
     beat_for_ms(300);
-    cr_assert_eq(driver->planning.survey.view.settings.paused, below_version_6);
+    cr_assert_eq(driver->planning.survey.view.settings.paused, 0);
 }
 
 static void audit(struct slice prefix) {
@@ -191,12 +180,9 @@ static void audit(struct slice prefix) {
 }
 
 Test(placement_restoring, audit_rules_come_back_beside_those_of_the_cluster) {
-    const struct placement_command finalize = {.kind = PLACEMENT_FINALIZE, .cluster_version = 7};
-    commit_command(finalize);
     audit(TEXT("a"));
     audit(TEXT("b"));
     struct buf backup = back_up_and_lose_a_cluster();
-    commit_command(finalize);
     audit(TEXT("b"));
     audit(TEXT("c"));
     restore.backup = slice_from_buf(&backup);
@@ -204,10 +190,6 @@ Test(placement_restoring, audit_rules_come_back_beside_those_of_the_cluster) {
     pass(CONTROL_RESTORE_FINISH);
     cr_assert_eq(access_audit_rules(driver->state.policy).count, 3);
     buf_done(&backup);
-}
-
-static void finalize(void) {
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
 }
 
 /* Proposes grants of long prefixes in one turn. Returns by how many bytes the policy has grown. */
@@ -248,7 +230,6 @@ static void add_and_remove_when_finalized(struct slice user) {
 }
 
 Test(placement_restoring, retired_names_outlast_a_restore_and_a_restart) {
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 10});
     add_user(TEXT("early"), TEXT("root"));
     cr_assert_eq(ask_change(ACCESS_USER_REMOVE, TEXT("early")), STATUS_OK);
     cr_assert_eq(ask_change(ACCESS_USER_ADD, TEXT("early")), STATUS_OK, "version 10 is frozen");
@@ -269,7 +250,6 @@ Test(placement_restoring, retired_names_outlast_a_restore_and_a_restart) {
 Test(placement_restoring, a_large_policy_needs_consent_and_comes_back_from_additions) {
     add_user(TEXT("zoe"), TEXT("root"));
     add_user(TEXT("gone"), TEXT("root"));
-    finalize();
     cr_assert_gt(grow(2100), 0);
     cr_assert_lt(ACCESS_POLICY_BYTES_MAX - access_policy_whole_bytes(driver->state.policy), 300);
     set(TEXT(SETTING_LARGE_POLICY), TEXT("on"));
@@ -294,8 +274,6 @@ Test(placement_restoring, a_large_policy_needs_consent_and_comes_back_from_addit
     fixture_end();
     fixture_begin();
     restore.backup = slice_from_buf(&backup);
-    cr_assert_eq(ask(CONTROL_RESTORE_BEGIN), STATUS_UNSUPPORTED);
-    finalize();
     pass(CONTROL_RESTORE_BEGIN);
     pass(CONTROL_RESTORE_FINISH);
     crash_all();

@@ -13,12 +13,7 @@
 
 static const struct role_record promoter = {.owner = ROLE_OWNER_PROMOTES | 1U};
 
-static void begin(void) {
-    fixture_begin();
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
-}
-
-TestSuite(placement_roles, .init = begin, .fini = fixture_end);
+TestSuite(placement_roles, .init = fixture_begin, .fini = fixture_end);
 
 /* Asks again until the nodes have heard. */
 static enum status ask(enum control_op op, struct control_request request) {
@@ -115,16 +110,11 @@ Test(placement_roles, a_late_step_of_a_switch_undoes_no_later_one) {
     cr_assert_eq(reply.role.role, CLUSTER_DEMOTED);
 }
 
-static void finalize(void) {
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 8});
-}
-
 static enum status replace(uint64_t owner) {
     return ask(CONTROL_DEMOTE, (struct control_request){.successor = 5, .role.owner = owner});
 }
 
 Test(placement_roles, a_late_cancellation_reopens_no_replaced_cluster) {
-    finalize();
     const struct role_record first = {.owner = now_ts()};
     cr_assert_eq(tell(CONTROL_DEMOTE, first), STATUS_OK);
     const struct role_record replaced = {.owner = now_ts()};
@@ -139,15 +129,8 @@ Test(placement_roles, a_late_cancellation_reopens_no_replaced_cluster) {
     cr_assert_eq(replace(replaced.owner), STATUS_MISMATCH);
 }
 
-Test(placement_roles, before_version_8_a_replaced_cluster_is_only_demoted) {
-    cr_assert_eq(replace(now_ts()), STATUS_OK);
-    cr_assert_eq(reply.role.role, CLUSTER_DEMOTED);
-    cr_assert_eq(placement_driver_phase(driver).successor, 0);
-}
-
 Test(placement_roles, a_copy_takes_the_place_of_an_awaited_one_and_never_the_reverse) {
     const struct control_request awaited = {.restore_id = CONTROL_RESTORE_AWAITED};
-    finalize();
     cr_assert_eq(ask(CONTROL_RESTORE_BEGIN, awaited), STATUS_OK);
     cr_assert_eq(ask(CONTROL_RESTORE_BEGIN, (struct control_request){.restore_id = COPY_ID}),
                  STATUS_OK);
@@ -158,9 +141,9 @@ Test(placement_roles, a_copy_takes_the_place_of_an_awaited_one_and_never_the_rev
 
 /* ---- drills, reopenings, and who may close ---- */
 
-static void finalize_drills(void) {
+static void migrate(void) {
     commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE,
-                                              .cluster_version = feature_version(FEATURE_DRILLS)});
+                                              .cluster_version = CLUSTER_VERSION_OLDEST});
 }
 
 static enum status close_for(struct placement_promotion promotion, bool is_delegated) {
@@ -178,9 +161,9 @@ static void close_and_reopen(struct placement_promotion promotion) {
 Test(placement_roles, reopenings_last_and_override_no_other_promotion) {
     const struct placement_promotion first = {BACKUP_ID, 5};
     const struct placement_promotion by_hand = {CONTROL_UNNAMED_BACKUP, 5};
-    finalize();
+    set_back_version(8);
     close_and_reopen(first); /* it is not recorded yet */
-    finalize_drills();
+    migrate();
     close_and_reopen(by_hand); /* which proves no promotion */
     cr_assert_eq(close_for(first, false), STATUS_OK);
     close_and_reopen(by_hand);
@@ -199,7 +182,6 @@ Test(placement_roles, reopenings_last_and_override_no_other_promotion) {
 /* `standby close` of 0.5.0 sends the same request as an agent would. */
 Test(placement_roles, a_closing_by_hand_during_a_switch_overrides_no_later_promotion) {
     const struct placement_promotion promotion = {BACKUP_ID, 5};
-    finalize_drills();
     cr_assert_eq(tell(CONTROL_DEMOTE, (struct role_record){.owner = now_ts()}), STATUS_OK);
     close_and_reopen(promotion);
     cr_assert_eq(tell(CONTROL_DEMOTE, (struct role_record){.owner = now_ts()}), STATUS_OK);
@@ -210,9 +192,9 @@ Test(placement_roles, a_closing_by_hand_during_a_switch_overrides_no_later_promo
 
 Test(placement_roles, a_closing_from_before_the_upgrade_overrides_no_later_promotion) {
     const struct placement_promotion promotion = {BACKUP_ID, 5};
-    finalize();
+    set_back_version(8);
     cr_assert_eq(close_for(promotion, false), STATUS_OK);
-    finalize_drills();
+    migrate();
     cr_assert_eq(tell(CONTROL_REINSTATE, driver->state.history.role), STATUS_OK);
     cr_assert_eq(close_for(promotion, true), STATUS_OK);
 }
@@ -226,17 +208,16 @@ static struct history_hold begin_continuous_backup(void) {
 
 Test(placement_roles, an_agent_closes_only_a_cluster_that_has_had_a_continuous_backup) {
     const struct placement_promotion promotion = {BACKUP_ID, 5};
-    finalize_drills();
     cr_assert_eq(close_for(promotion, true), STATUS_INVALID);
     cr_assert_eq(on_hold(CONTROL_DROP, begin_continuous_backup()), STATUS_OK);
     cr_assert_eq(close_for(promotion, true), STATUS_OK);
 }
 
 Test(placement_roles, a_backup_from_before_the_upgrade_is_remembered) {
-    finalize();
+    set_back_version(8);
     const struct history_hold hold = begin_continuous_backup();
     cr_assert_eq(driver->state.history.role.backup_id, 0);
-    finalize_drills();
+    migrate();
     assert_state_is_stored(&driver->state, driver->engine);
     cr_assert_eq(on_hold(CONTROL_DROP, hold), STATUS_OK);
     cr_assert_eq(tell(CONTROL_ROLE, (struct role_record){0}), STATUS_OK);
@@ -249,14 +230,12 @@ static enum status drill(enum control_op op) {
 }
 
 Test(placement_roles, a_drill_takes_over_from_no_real_promotion) {
-    finalize_drills();
     become_standby();
     cr_assert_eq(tell(CONTROL_FOLLOW, promoter), STATUS_OK);
     cr_assert_eq(drill(CONTROL_PROMOTE), STATUS_LOCKED);
 }
 
 Test(placement_roles, released_routers_take_a_drill_for_an_emptied_cluster) {
-    finalize_drills();
     become_standby();
     cr_assert_eq(drill(CONTROL_PROMOTE), STATUS_OK);
     cr_assert_eq(drill(CONTROL_RESTORE_FINISH), STATUS_OK);
@@ -279,7 +258,6 @@ static struct history_hold feed_at(const char *name, uint64_t ts) {
 
 /* The cluster plays the primary, and then its standby, whose first copy lies between two feeds. */
 static uint64_t hand_over_two_feeds(void) {
-    finalize();
     cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed_at("feed/late", 0)), STATUS_OK);
     const uint64_t copy_ts = now_ts();
     cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed_at("feed/near", 0)), STATUS_OK);
@@ -288,8 +266,7 @@ static uint64_t hand_over_two_feeds(void) {
     cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed_at("feed/near", 0)), STATUS_BUSY);
     struct buf backup = back_up();
     fixture_end();
-    begin();
-    finalize();
+    fixture_begin();
     const struct control_request copy = {.restore_id = COPY_ID,
                                          .role = {.owner = 1, .moment_ts = copy_ts}};
     cr_assert_eq(ask(CONTROL_RESTORE_BEGIN, copy), STATUS_OK);
@@ -331,7 +308,7 @@ Test(placement_roles, a_promotion_that_begins_a_new_history_drops_the_feeds) {
         promote(is_planned, !is_planned);
         cr_assert(is_dropped("feed/late") && is_dropped("feed/near"));
         fixture_end();
-        begin();
+        fixture_begin();
     }
 }
 
@@ -349,7 +326,6 @@ static struct placement_status status_after(struct follower_report report) {
 
 Test(placement_roles, the_lag_is_true_whatever_the_primarys_clock_shows) {
     const uint64_t hour_ms = 3600000;
-    finalize();
     become_standby();
     const uint64_t wall_ms = clock_wall_ms(driver->clock);
     const uint64_t clocks_ms[] = {wall_ms - hour_ms, wall_ms + hour_ms};
@@ -364,7 +340,6 @@ Test(placement_roles, the_lag_is_true_whatever_the_primarys_clock_shows) {
 }
 
 Test(placement_roles, one_slow_upload_hides_no_lag) {
-    finalize();
     become_standby();
     const uint64_t wall_ms = clock_wall_ms(driver->clock);
     (void)status_after((struct follower_report){
@@ -375,7 +350,6 @@ Test(placement_roles, one_slow_upload_hides_no_lag) {
 }
 
 Test(placement_roles, a_follower_that_stalls_or_falls_silent_is_reported) {
-    finalize();
     become_standby();
     const struct follower_report stalled = {.stall = TEXT("the target is away")};
     cr_assert(slice_equal(status_after(stalled).standby_stall, stalled.stall));
@@ -433,7 +407,7 @@ Test(placement_roles, a_standby_loses_the_users_that_its_primary_lacks) {
     struct buf after = back_up();
     const uint64_t checksum = access_policy_summary(driver->state.policy).checksum;
     fixture_end();
-    begin();
+    fixture_begin();
     change((struct access_change){.kind = ACCESS_USER_ADD, .user = TEXT("local")});
     become_standby();
     struct backup_pages pages = {.are_changes = true};

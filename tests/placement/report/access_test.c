@@ -35,12 +35,6 @@ Test(placement_access, every_member_stores_a_change) {
     }
 }
 
-Test(placement_access, a_change_waits_for_older_members) {
-    announce_founders(PLACEMENT_COMMAND_VERSION_ADMIN);
-    cr_assert_eq(change(ACCESS_USER_ADD, ADA, SLICE_EMPTY), STATUS_INVALID);
-    cr_assert(strstr(result.text, "older program"));
-}
-
 Test(placement_access, nonsense_never_enters_the_log) {
     announce_founders(PLACEMENT_COMMAND_VERSION);
     uint64_t before = last_index();

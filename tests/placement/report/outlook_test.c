@@ -34,7 +34,7 @@ static void hear_all(void) {
 
 static void setup(void) {
     calls_begin();
-    announce_founders(PLACEMENT_COMMAND_VERSION_AUTOMATIC);
+    announce_founders(PLACEMENT_COMMAND_VERSION);
     hear_all();
 }
 

@@ -69,8 +69,3 @@ Test(join_tokens, expire_and_then_make_room) {
     cr_expect_eq(add(255), STATUS_OK);
     cr_expect_eq(driver->state.join_tokens.count, 1);
 }
-
-Test(join_tokens_upgrade, wait_for_older_members, .init = calls_begin, .fini = calls_end) {
-    announce_founders(PLACEMENT_COMMAND_VERSION_ADMIN);
-    cr_expect_eq(add(7), STATUS_INVALID);
-}

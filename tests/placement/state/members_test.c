@@ -97,7 +97,8 @@ Test(placement_members, a_lost_directory_is_replaced_by_a_new_member) {
         cr_assert(group_announce(&group, i, i + 1));
     struct group_join result;
     struct placement_join_request taken = {.address = SLICE_LITERAL("10.1.0.2:7001"),
-                                           .uuid = {{99}}};
+                                           .uuid = {{99}},
+                                           .command_version = PLACEMENT_COMMAND_VERSION};
     cr_assert_not(group_ask_join(&group, &taken, &result));
     cr_assert_eq(result.status, STATUS_EXISTS, "%s", result.text);
     group_crash(&group, 1);

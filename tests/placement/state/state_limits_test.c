@@ -85,12 +85,15 @@ Test(placement_state_limits, unknown_ids_and_older_sequences_change_nothing) {
     cr_assert_eq(APPLY(SYNCED, .synced = {1, TEXT("\1\6")}), STATUS_OK);
     cr_assert_eq(APPLY(REGISTER, .registration = group_node(1)), STATUS_OK);
     cr_assert(state.unconfirmed == 1 && state.nodes[0].synced_sequence == 7);
-    cr_assert(reads(slice_from_buf(&state.nodes[0].version), "0.1.0"));
+    cr_assert(reads(slice_from_buf(&state.nodes[0].version), "0.7.0/cluster-10"));
 }
 
 Test(placement_state_limits, the_range_version_stays_when_the_last_node_goes) {
     struct placement_register_request newer = group_node(2);
+    struct placement_register_request oldest = group_node(1);
+    oldest.range_version = 1;
     newer.range_version = 3;
+    cr_assert_eq(APPLY(REGISTER, .registration = oldest), STATUS_OK);
     cr_assert_eq(APPLY(BIRTH, .birth = {0}), STATUS_OK);
     cr_assert(!APPLY(REGISTER, .registration = newer) && state.range_version == 1);
     cr_assert(!FORGET(1) && state.range_version == 3);
