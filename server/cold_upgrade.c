@@ -109,8 +109,8 @@ enum status cold_upgrade_before_member_converts(void *ctx, struct storage_engine
     return check_recorded(rpc_loop_new, engine, error);
 }
 
-enum status cold_upgrade_check_placement(void *ctx, struct storage_engine *engine,
-                                         struct buf *error) {
+enum status cold_upgrade_before_node_converts(void *ctx, struct storage_engine *engine,
+                                              struct buf *error) {
     return check_servers_take(rpc_loop_new(), slice_from_text(ctx), error);
 }
 

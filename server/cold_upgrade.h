@@ -24,8 +24,8 @@ enum status cold_upgrade_check_cluster(struct storage_engine *engine, struct buf
  * placement's addresses, comma-separated. */
 enum status cold_upgrade_before_member_converts(void *ctx, struct storage_engine *engine,
                                                 struct buf *error) MUST_CHECK;
-enum status cold_upgrade_check_placement(void *ctx, struct storage_engine *engine,
-                                         struct buf *error) MUST_CHECK;
+enum status cold_upgrade_before_node_converts(void *ctx, struct storage_engine *engine,
+                                              struct buf *error) MUST_CHECK;
 
 /* Appends why a server stops, and the ways out, to follow "..., and ". */
 void cold_upgrade_explain(struct buf *out);

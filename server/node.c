@@ -46,6 +46,7 @@
 #include "rpc/security/login/join_client.h"
 #include "rpc/security/policy_feed.h"
 #include "server/client_loops.h"
+#include "server/cold_upgrade.h"
 #include "server/daemon.h"
 #include "server/disk_watch.h"
 #include "server/identity/node_identity.h"
@@ -59,7 +60,7 @@
 #include "storage/metrics.h"
 
 #define LEAVE_TIMEOUT_MS 300u
-#define RECORD_LOOK_US 100000u
+#define VERSION_RETRY_US 100000u
 #define RESERVE_WRITE_BUFFERS 32u
 /* Without an answer to its heartbeats for so long a node is not ready: longer than an election. */
 #define PLACEMENT_SILENCE_US 5000000u
@@ -69,7 +70,7 @@ struct node_process {
     struct node_options options;
     uint64_t logged_retention_ms, logged_window_ms;
     struct placement_identity identity;
-    struct rpc_timer record_timer; /* until this process is on record for its successor */
+    struct rpc_timer version_timer; /* until placement has told the cluster version */
     struct rpc_node *node;
     struct placement_client *placement;
     struct router_runtime *router;    /* for clients, and for orphan locks */
@@ -311,47 +312,21 @@ static void tell_ready(struct node_process *process) {
     buf_done(&error);
 }
 
-/* The record waits for its cluster version, unless the directory has one already. */
-static void record_process(struct rpc_timer *timer) {
-    struct node_process *process = CONTAINER_OF(timer, struct node_process, record_timer);
-    struct daemon *daemon = &process->daemon;
-    if (!process->identity.predecessor && !range_store_has(process->store, FEATURE_COPY_CHECKS)) {
-        rpc_timer_start(daemon->loop, timer, rpc_loop_now_us(daemon->loop) + RECORD_LOOK_US);
-        return;
-    }
-    enum status status =
-        node_predecessor_save(daemon->engine, placement_client_incarnation(process->placement),
-                              (const char *)daemon->address.data);
-    if (status != STATUS_OK)
-        fatal("cannot store the node's identity in %s: %s", process->options.data_dir,
-              status_text(status));
-}
-
-static void registered(void *ctx, enum status status, struct slice text,
-                       const struct placement_identity *identity) {
-    struct node_process *process = ctx;
+static void serve(struct node_process *process) {
+    const struct placement_identity *identity = &process->identity;
     struct buf error = {0};
-    if (process->daemon.state != DAEMON_STARTING) return; /* a signal came first */
-    if (status != STATUS_OK) {
-        log_error("refused", "by=placement data_dir=%s reason=\"%.*s\"", process->options.data_dir,
-                  (int)text.len, (const char *)text.data);
-        daemon_fail(&process->daemon);
-        return;
-    }
-    process->identity = *identity;
-    name_in_log(process);
-    status = node_identity_accepted(process->daemon.engine, &process->identity);
-    if (status != STATUS_OK)
-        fatal("cannot store the node's identity in %s: %s", process->options.data_dir,
-              status_text(status));
     if (open_store(process, &error) != STATUS_OK) {
         log_error("open_failed", "data_dir=%s reason=\"%.*s\"", process->options.data_dir,
                   (int)error.len, (const char *)error.data);
         daemon_fail(&process->daemon);
         goto out;
     }
-    process->record_timer.fire = record_process;
-    record_process(&process->record_timer);
+    const enum status status = node_predecessor_save(
+        process->daemon.engine, placement_client_incarnation(process->placement),
+        (const char *)process->daemon.address.data);
+    if (status != STATUS_OK)
+        fatal("cannot store the node's identity in %s: %s", process->options.data_dir,
+              status_text(status));
     range_store_hold_history(process->store, RANGE_HISTORY_ALL);
     range_store_set_phase(process->store, placement_client_phase(process->placement));
     process->daemon.state = DAEMON_SERVING;
@@ -390,6 +365,55 @@ static void registered(void *ctx, enum status status, struct slice text,
     tell_ready(process);
 out:
     buf_done(&error);
+}
+
+static void refuse_start(struct node_process *process, struct slice why) {
+    log_error("refused", "by=placement data_dir=%s reason=\"%.*s\"", process->options.data_dir,
+              (int)why.len, (const char *)why.data);
+    daemon_fail(&process->daemon);
+}
+
+/* An old placement registers this node too, but its cluster could not read what the store
+ * writes. */
+static void version_came(void *ctx, enum status status, struct slice text,
+                         const struct placement_client_map *map) {
+    struct node_process *process = ctx;
+    struct rpc_loop *loop = process->daemon.loop;
+    if (process->daemon.state != DAEMON_STARTING) return; /* a signal came first */
+    if (status != STATUS_OK) {
+        rpc_timer_start(loop, &process->version_timer, rpc_loop_now_us(loop) + VERSION_RETRY_US);
+    } else if (map->cluster_version >= CLUSTER_VERSION_OLDEST) {
+        serve(process);
+    } else {
+        struct buf why = buf_from_slice(SLICE_LITERAL("an old member leads placement, and "));
+        cold_upgrade_explain(&why);
+        refuse_start(process, slice_from_buf(&why));
+        buf_done(&why);
+    }
+}
+
+static void ask_version(struct rpc_timer *timer) {
+    struct node_process *process = CONTAINER_OF(timer, struct node_process, version_timer);
+    placement_client_ranges(process->placement, &(struct placement_ranges_query){0}, version_came,
+                            process);
+}
+
+static void registered(void *ctx, enum status status, struct slice text,
+                       const struct placement_identity *identity) {
+    struct node_process *process = ctx;
+    if (process->daemon.state != DAEMON_STARTING) return; /* a signal came first */
+    if (status != STATUS_OK) {
+        refuse_start(process, text);
+        return;
+    }
+    process->identity = *identity;
+    name_in_log(process);
+    status = node_identity_accepted(process->daemon.engine, &process->identity);
+    if (status != STATUS_OK)
+        fatal("cannot store the node's identity in %s: %s", process->options.data_dir,
+              status_text(status));
+    process->version_timer.fire = ask_version;
+    ask_version(&process->version_timer);
 }
 
 /* ---- opening ---- */
@@ -436,7 +460,7 @@ static enum status open_directory(void *ctx, struct buf *error) {
         .compaction_threads = process->daemon.budget.compaction_threads,
         .min_free_bytes = options->min_free_bytes,
         .reserve_free_bytes = options->reserve_free_bytes,
-        .before_conversion = cold_upgrade_check_placement,
+        .before_conversion = cold_upgrade_before_node_converts,
         .conversion_ctx = options->placement,
     };
     enum security_past past;
@@ -655,7 +679,7 @@ static enum status begin(void *ctx, struct buf *error) {
 static void end(void *ctx) {
     struct node_process *process = ctx;
     if (process->daemon.loop) rpc_timer_stop(process->daemon.loop, &process->drain_timer);
-    if (process->daemon.loop) rpc_timer_stop(process->daemon.loop, &process->record_timer);
+    if (process->daemon.loop) rpc_timer_stop(process->daemon.loop, &process->version_timer);
     disk_watch_stop(&process->disk);
     console_leases_stop(process->console);
     rpc_catch_up_free(process->catch_up);

@@ -8,7 +8,6 @@
 #include "base/status.h"
 #include "placement/state/backup.h"
 #include "rpc/grpc/loop.h"
-#include "server/cold_upgrade.h"
 #include "server/identity/member_identity.h"
 #include "storage/engine.h"
 
