@@ -3,6 +3,7 @@
 #include "placement/driver/internal.h"
 #include "placement/state/backup.h"
 #include "placement/state/plaintext.h"
+#include "placement/state/versions.h"
 
 /* On average no cluster has more than one new node, member or term a second, after a burst. */
 #define SKIPPED_AT_ONCE 1000u
@@ -32,8 +33,7 @@ static void skip_history(struct placement_state *state, uint64_t skipped) {
     struct placement_history *history = &state->history;
     if (history->permitted_ts == 0) return;
     history->last_generation += skipped;
-    if (!feature_is_on(FEATURE_ROLE_COPIES, state->range_version))
-        history->restore_phase += 2 * skipped;
+    if (state->range_version < PLACEMENT_SINCE_ROLE_COPIES) history->restore_phase += 2 * skipped;
     history->role.beats = 0; /* by which a follower knows that it must send its users again */
     if (history->role.role == CLUSTER_STANDBY) history->role.begun_ts = state->timestamp_bound;
     for (uint32_t i = 0; i < history->hold_count; i++)

@@ -40,14 +40,15 @@
 #include "base/access/access_grant.h"
 #include "base/assert.h"
 #include "placement/state/role_copy.h"
+#include "placement/state/versions.h"
 
-#define VERSION_COPIES PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_COPY_CHECKS))
-#define VERSION_RECALL PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ROLE_COPIES))
-#define VERSION_PLAINTEXT PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_PLAINTEXT_REPORTS))
-#define VERSION_IDS PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ADMIN_REQUEST_IDS))
-#define VERSION_WEIGHT PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_NODE_WEIGHTS))
-#define VERSION_ISOLATE PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ISOLATION))
-#define VERSION_WITHIN PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_INNER_RULES))
+#define VERSION_COPIES PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_COPY_CHECKS)
+#define VERSION_RECALL PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_ROLE_COPIES)
+#define VERSION_PLAINTEXT PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_PLAINTEXT_REPORTS)
+#define VERSION_IDS PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_ADMIN_REQUEST_IDS)
+#define VERSION_WEIGHT PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_NODE_WEIGHTS)
+#define VERSION_ISOLATE PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_ISOLATION)
+#define VERSION_WITHIN PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_INNER_RULES)
 #define VERSION_RETIRED PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_RETIRED_NODES))
 #define HAS_REQUEST_ID 0x80U
 
@@ -58,9 +59,9 @@ static bool needs_ledgers(const struct placement_command *command) {
 }
 
 static uint32_t version_of_ledger_grant(uint32_t permissions) {
-    const enum feature feature =
-        permissions & ACCESS_LEDGER_FORCE ? FEATURE_CARD_PAYMENTS : FEATURE_ACCOUNTS;
-    return PLACEMENT_COMMAND_VERSION_OF(feature_version(feature));
+    const uint32_t since = permissions & ACCESS_LEDGER_FORCE ? PLACEMENT_SINCE_CARD_PAYMENTS
+                                                             : PLACEMENT_SINCE_ACCOUNTS;
+    return PLACEMENT_COMMAND_VERSION_OF(since);
 }
 
 static uint32_t version_of_body(const struct placement_command *command) {
@@ -77,23 +78,22 @@ static uint32_t version_of_body(const struct placement_command *command) {
     if (command->kind == PLACEMENT_FINALIZE)
         return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
     if (command->kind == PLACEMENT_CONTROL && control_op_is_of_role(command->control.request.op))
-        return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_STANDBYS));
+        return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_STANDBYS);
     if (command->kind == PLACEMENT_ACCESS &&
         (command->access.kind == ACCESS_USER_RETIRE || command->access.kind == ACCESS_USER_REUSE))
         return PLACEMENT_COMMAND_VERSION_RETIRE;
     if (command->kind == PLACEMENT_ACCESS && command->access.permissions & ACCESS_OF_TUPLE)
-        return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_TUPLE_GRANTS));
+        return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_TUPLE_GRANTS);
     if (command->kind == PLACEMENT_ACCESS && command->access.permissions & ACCESS_OF_LEDGERS)
         return version_of_ledger_grant(command->access.permissions);
-    if (needs_ledgers(command))
-        return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_LEDGERS));
+    if (needs_ledgers(command)) return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_LEDGERS);
     if (command->kind == PLACEMENT_PERMIT || command->kind == PLACEMENT_CONTROL)
-        return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_BACKUPS));
+        return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_BACKUPS);
     if (command->kind == PLACEMENT_JOIN_TOKEN) return PLACEMENT_COMMAND_VERSION_JOIN_TOKEN;
     if (command->kind == PLACEMENT_RULE_SET && command->rule.followers_only)
         return PLACEMENT_COMMAND_VERSION_FOLLOWERS;
     if (command->kind == PLACEMENT_ACCESS && command->access.kind == ACCESS_USER_LIMIT)
-        return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_USER_LIMITS));
+        return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_USER_LIMITS);
     if (command->kind == PLACEMENT_ACCESS) return PLACEMENT_COMMAND_VERSION_ACCESS;
     bool first = command->kind < PLACEMENT_NODE_SET || command->kind > PLACEMENT_RULE_SET;
     if (command->kind == PLACEMENT_REGISTER &&

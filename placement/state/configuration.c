@@ -2,6 +2,7 @@
 
 #include "placement/state/policy.h"
 #include "placement/state/settings.h"
+#include "placement/state/versions.h"
 
 void placement_configuration_encode(struct buf *out, const struct placement_state *state,
                                     struct slice policy) {
@@ -127,7 +128,7 @@ static enum status merge_options(struct placement_configuration *merged,
         status = add_options(&merged->options, lost);
     if (!status && merged->follows) status = follow_settings(&merged->options, lost);
     /* Nothing reads this setting, but members of every release must reach the same state. */
-    if (!status && merged->follows && feature_is_on(FEATURE_SAFEGUARDS, state->range_version)) {
+    if (!status && merged->follows && state->range_version >= PLACEMENT_SINCE_SAFEGUARDS) {
         const struct slice key = SLICE_LITERAL(SETTING_SAFEGUARDS);
         status = placement_options_set(&merged->options, key, placement_options_get(lost, key));
     }
@@ -200,7 +201,7 @@ static void reserve_feed(struct placement_history *history, struct slice name) {
 /* A standby has no feeds of its own, so these are those that its primary had before. */
 static void forget_feeds(struct placement_state *state) {
     struct placement_history *history = &state->history;
-    const bool takes_handovers = feature_is_on(FEATURE_SEAMLESS_SWITCHES, state->range_version);
+    const bool takes_handovers = state->range_version >= PLACEMENT_SINCE_SEAMLESS_SWITCHES;
     for (uint32_t i = history->hold_count; i-- > 0;) {
         struct history_hold *hold = &history->holds[i];
         if (takes_handovers ? hold->kind == HISTORY_HOLD_FEED : history_hold_is_dropped_feed(hold))

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "placement/state/versions.h"
 #include "storage/mvcc.h"
 
 #define SCAN_RENEWAL_MS 10000U
@@ -333,7 +334,7 @@ static enum status acquire(struct placement_history *history, const struct histo
     hold->ts = ts;
     hold->lifetime_ms = asked->lifetime_ms ? asked->lifetime_ms : HISTORY_HOLD_LIFETIME_MS;
     hold->state = HISTORY_HOLD_ACTIVE;
-    if (is_of_scan(asked) && feature_is_on(FEATURE_UPTIME_HOLDS, cluster_version))
+    if (is_of_scan(asked) && cluster_version >= PLACEMENT_SINCE_UPTIME_HOLDS)
         share_scan(hold, asked);
     history->permitted_ts = permitted_ts;
     return STATUS_OK;
@@ -410,7 +411,7 @@ void placement_history_adopt(struct placement_history *history, const struct his
 
 void placement_history_end_holds(struct placement_history *history, uint32_t cluster_version) {
     const bool has_handover = history->role.role == CLUSTER_STANDBY &&
-                              feature_is_on(FEATURE_SEAMLESS_SWITCHES, cluster_version);
+                              cluster_version >= PLACEMENT_SINCE_SEAMLESS_SWITCHES;
     for (uint32_t i = 0; i < history->hold_count; i++) {
         struct history_hold *hold = &history->holds[i];
         if (history_hold_is_dropped_feed(hold)) continue;

@@ -12,6 +12,7 @@
 #include "base/control/control.h"
 #include "base/control/features.h"
 #include "placement/state/reopenings.h"
+#include "placement/state/versions.h"
 
 /* A scan's hold lasts so long after its last page, whose answer may have been lost. */
 #define PLACEMENT_SCAN_END_MS 30000U
@@ -96,7 +97,7 @@ static inline bool placement_history_is_demoted_for(const struct placement_histo
 
 static inline struct cluster_phase placement_history_phase(const struct placement_history *history,
                                                            uint32_t cluster_version) {
-    const bool tells_promotion = feature_is_on(FEATURE_SEAMLESS_SWITCHES, cluster_version);
+    const bool tells_promotion = cluster_version >= PLACEMENT_SINCE_SEAMLESS_SWITCHES;
     return (struct cluster_phase){.number = history->restore_phase,
                                   .role = history->role.role,
                                   .moment_ts = history->role.moment_ts,

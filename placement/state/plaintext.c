@@ -1,6 +1,7 @@
 #include "placement/state/plaintext.h"
 
 #include "base/numbers.h"
+#include "placement/state/versions.h"
 #include "storage/mvcc.h"
 
 void placement_plaintext_postpone(struct placement_state *state, uint64_t now_ts) {
@@ -14,7 +15,7 @@ void placement_plaintext_postpone(struct placement_state *state, uint64_t now_ts
  * may also have granted leases, which a leader reckons with only if there is an expiry. */
 void placement_plaintext_restore(struct placement_state *state, uint64_t age_ms) {
     if (state->plaintext_expiry_ms == 0 && age_ms >= PLACEMENT_PLAINTEXT_EXPIRY_MS &&
-        feature_is_on(FEATURE_PLAINTEXT_REPORTS, state->range_version))
+        state->range_version >= PLACEMENT_SINCE_PLAINTEXT_REPORTS)
         state->plaintext_expiry_ms = PLACEMENT_PLAINTEXT_NEVER;
     placement_plaintext_postpone(state, state->timestamp_bound);
 }

@@ -8,13 +8,14 @@
 
 #include "base/access/access_parts.h"
 #include "placement/state/state.h"
+#include "placement/state/versions.h"
 
 struct placement_policy_size {
     uint64_t bytes, bytes_max; /* in the form that sets the limit */
 };
 
 static inline bool placement_policy_is_in_parts(const struct placement_state *state) {
-    return feature_is_on(FEATURE_POLICY_PARTS, state->range_version);
+    return state->range_version >= PLACEMENT_SINCE_POLICY_PARTS;
 }
 
 bool placement_policy_may_be_large(const struct placement_state *state);

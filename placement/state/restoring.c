@@ -2,6 +2,7 @@
 
 #include "base/numbers.h"
 #include "placement/state/configuration.h"
+#include "placement/state/versions.h"
 
 void placement_restore_close(struct placement_state *state,
                              const struct placement_control *control) {
@@ -15,7 +16,7 @@ void placement_restore_close(struct placement_state *state,
 static void raise_phase_to_open(struct placement_state *state, uint64_t now_ts) {
     struct placement_history *history = &state->history;
     history->restore_phase++;
-    if (feature_is_on(FEATURE_RESTORE_MOMENTS, state->range_version))
+    if (state->range_version >= PLACEMENT_SINCE_RESTORE_MOMENTS)
         history->restore_phase =
             max_u64(history->restore_phase, placement_history_open_phase_at(now_ts));
 }
@@ -60,7 +61,7 @@ static enum status begin(struct placement_state *state, const struct placement_c
         return STATUS_INVALID;
     }
     const bool is_awaited = restoring && history->restore_id == CONTROL_RESTORE_AWAITED &&
-                            feature_is_on(FEATURE_CLOSED_SITES, state->range_version);
+                            state->range_version >= PLACEMENT_SINCE_CLOSED_SITES;
     if (!is_awaited && restoring != (history->restore_id == control->request.restore_id)) {
         buf_printf(why, restoring ? "a restore of another backup or moment has begun in this "
                                     "cluster: run that one again, or start a new cluster"

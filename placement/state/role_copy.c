@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/control/backup_note.h"
 #include "base/numbers.h"
+#include "placement/state/versions.h"
 #include "storage/mvcc.h"
 
 #define VERSION 1U
@@ -53,9 +54,9 @@ static void encode_hold(struct buf *out, struct history_hold hold, uint64_t unti
 
 bool placement_role_copy_takes(const struct history_hold *hold, uint32_t cluster_version) {
     if (hold->kind == HISTORY_HOLD_FEED)
-        return feature_is_on(FEATURE_RESTORED_PLACEMENT, cluster_version);
+        return cluster_version >= PLACEMENT_SINCE_RESTORED_PLACEMENT;
     return hold->kind == HISTORY_HOLD_CONTINUOUS_BACKUP ||
-           (is_of_backup(hold) && feature_is_on(FEATURE_COPIED_BACKUPS, cluster_version));
+           (is_of_backup(hold) && cluster_version >= PLACEMENT_SINCE_COPIED_BACKUPS);
 }
 
 /* Continuous backups come before single ones, and active holds before those that have ended. */
@@ -106,7 +107,7 @@ static void encode_settings_and_feeds(struct buf *out, const struct placement_st
 void placement_role_copy_encode(struct buf *out, const struct placement_state *state,
                                 uint64_t until_ts, uint64_t ahead_ts) {
     const struct placement_history *history = &state->history;
-    const bool with_feeds = feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version);
+    const bool with_feeds = state->range_version >= PLACEMENT_SINCE_RESTORED_PLACEMENT;
     const struct history_hold *holds[PLACEMENT_ROLE_COPY_HOLDS_MAX];
     const uint32_t hold_count = choose_holds(state, holds);
     struct role_record role = history->role;
@@ -200,7 +201,7 @@ uint64_t placement_role_copy_floor_ts(const struct placement_role_copy *copy) {
 
 static void adopt_role(struct placement_history *history, const struct placement_role_copy *copy) {
     if (history->restore_id != copy->restore_id || history->role.role == CLUSTER_STANDBY)
-        placement_history_end_holds(history, feature_version(FEATURE_ROLE_COPIES));
+        placement_history_end_holds(history, PLACEMENT_SINCE_ROLE_COPIES);
     if (copy->role.role == CLUSTER_STANDBY)
         history->permitted_ts = min_u64(history->permitted_ts, copy->permitted_ts);
     history->restore_phase = copy->phase.number;
@@ -252,7 +253,7 @@ static void adopt_drops(struct placement_state *state, const struct placement_ro
 
 /* A copy from before the last drop may have the hold that was dropped. */
 static void adopt_holds(struct placement_state *state, const struct placement_role_copy *copy) {
-    const bool heeds_drops = feature_is_on(FEATURE_COPIED_BACKUPS, state->range_version);
+    const bool heeds_drops = state->range_version >= PLACEMENT_SINCE_COPIED_BACKUPS;
     if (heeds_drops) adopt_drops(state, copy);
     for (uint32_t i = 0; i < copy->hold_count; i++) {
         struct history_hold hold = copy->holds[i];
@@ -306,7 +307,7 @@ void placement_role_copy_adopt(struct placement_state *state,
     history->role.begun_ts = max_u64(history->role.begun_ts, before.begun_ts);
     /* A cluster's first continuous backup does not raise its phase. */
     if (!history->role.backup_id && copy->permitted_ts > 0 &&
-        feature_is_on(FEATURE_DRILLS, state->range_version))
+        state->range_version >= PLACEMENT_SINCE_DRILLS)
         history->role.backup_id = copy->role.backup_id;
     adopt_holds(state, copy);
     adopt_feeds(state, copy, has_later_phase);

@@ -6,6 +6,7 @@
 #include "base/numbers.h"
 #include "placement/state/configuration.h"
 #include "placement/state/restoring.h"
+#include "placement/state/versions.h"
 
 static enum status refuse(enum status status, const char *text, struct buf *why) {
     buf_printf(why, "%s", text);
@@ -103,14 +104,14 @@ const struct history_hold *placement_role_backup_hold(const struct placement_his
 
 void placement_role_note_backup(struct placement_state *state) {
     struct placement_history *history = &state->history;
-    if (feature_is_on(FEATURE_DRILLS, state->range_version) && !history->role.backup_id &&
+    if (state->range_version >= PLACEMENT_SINCE_DRILLS && !history->role.backup_id &&
         placement_role_backup_hold(history))
         history->role.backup_id = CONTROL_UNNAMED_BACKUP;
 }
 
 void placement_role_upgrade(struct placement_state *state, uint32_t old_version) {
-    if (state->history.successor && !feature_is_on(FEATURE_DRILLS, old_version) &&
-        feature_is_on(FEATURE_DRILLS, state->range_version))
+    if (state->history.successor && old_version < PLACEMENT_SINCE_DRILLS &&
+        state->range_version >= PLACEMENT_SINCE_DRILLS)
         state->history.role.backup_id = CONTROL_UNNAMED_BACKUP;
     placement_role_note_backup(state);
 }
@@ -142,7 +143,7 @@ static enum status demote(struct placement_state *state, const struct placement_
     const struct role_record *asked = &control->request.role;
     struct role_record *own = &history->role;
     const uint64_t successor =
-        feature_is_on(FEATURE_CLOSED_SITES, state->range_version) ? control->request.successor : 0;
+        state->range_version >= PLACEMENT_SINCE_CLOSED_SITES ? control->request.successor : 0;
     if (placement_history_is_demoted_for(history, asked->owner, successor)) return STATUS_OK;
     if (placement_reopenings_has(&history->reopenings,
                                  (struct placement_promotion){asked->backup_id, successor})) {
@@ -160,7 +161,7 @@ static enum status demote(struct placement_state *state, const struct placement_
     if (!may_demote)
         return refuse(STATUS_MISMATCH,
                       "the cluster's role has changed meanwhile; see `flotilla admin status`", why);
-    own->backup_id = successor && feature_is_on(FEATURE_DRILLS, state->range_version)
+    own->backup_id = successor && state->range_version >= PLACEMENT_SINCE_DRILLS
                          ? proof_of_promotion(history, asked, successor)
                          : asked->backup_id;
     own->owner = asked->owner;
@@ -186,7 +187,7 @@ static enum status reinstate(struct placement_state *state, const struct placeme
         return refuse(STATUS_MISMATCH,
                       "another switch or a promotion has come first; see `flotilla admin status`",
                       why);
-    if (own->role == CLUSTER_DEMOTED && feature_is_on(FEATURE_DRILLS, state->range_version))
+    if (own->role == CLUSTER_DEMOTED && state->range_version >= PLACEMENT_SINCE_DRILLS)
         override_promotion(history);
     history->successor = 0;
     if (own->role == CLUSTER_DEMOTED) change_role(history, CLUSTER_PRIMARY, control->now_ts);

@@ -11,6 +11,7 @@
 #include "placement/state/restoring.h"
 #include "placement/state/role_copy.h"
 #include "placement/state/roles.h"
+#include "placement/state/versions.h"
 
 void placement_state_init(struct placement_state *state) {
     *state = (struct placement_state){.next_node_id = 1,
@@ -166,7 +167,7 @@ static enum status refuse_set_back(const struct placement_node *node,
 static bool is_fork(const struct placement_state *state, const struct placement_node *node,
                     const struct placement_register_request *request) {
     bool restored = state->next_node_id > (uint64_t)state->node_count + 1;
-    bool unheard = node->unconfirmed || !feature_is_on(FEATURE_COPY_CHECKS, state->range_version);
+    bool unheard = node->unconfirmed || state->range_version < PLACEMENT_SINCE_COPY_CHECKS;
     return request->predecessor != node->incarnation && request->predecessor != node->predecessor &&
            !(restored && unheard && !node->predecessor);
 }
@@ -498,7 +499,7 @@ static void apply_recall(struct placement_state *state, struct slice bytes,
 static void apply_permit(struct placement_state *state, struct placement_permit permit,
                          struct storage_batch *batch) {
     struct placement_uptime *uptime = &state->history.uptime;
-    if (!uptime->seen_ts && feature_is_on(FEATURE_UPTIME_HOLDS, state->range_version))
+    if (!uptime->seen_ts && state->range_version >= PLACEMENT_SINCE_UPTIME_HOLDS)
         uptime->seen_ts = permit.now_ts;
     placement_history_permit(&state->history, permit);
     placement_put_history(state, batch);
@@ -627,7 +628,7 @@ void placement_state_apply(struct placement_state *state, const struct placement
     }
     apply_body(state, command, batch, outcome);
     if (outcome->status == STATUS_OK &&
-        feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version) &&
+        state->range_version >= PLACEMENT_SINCE_RESTORED_PLACEMENT &&
         placement_stamps_follow(&state->stamps, command, state->timestamp_bound))
         placement_put_stamps(state, batch);
     if (command->request_id.client) keep_answer(state, command, batch, outcome);

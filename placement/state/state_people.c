@@ -5,6 +5,8 @@
 
 #include "placement/state/state.h"
 
+#include "placement/state/versions.h"
+
 /* ---- names ---- */
 
 struct slice placement_node_name(const struct placement_node *node) {
@@ -152,7 +154,7 @@ static struct placement_node *add_skipped(struct placement_state *state, uint64_
         return NULL;
     struct placement_node *node = placement_state_add_node(state, node_id, &uuid);
     node->range_version = state->range_version;
-    node->unconfirmed = feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version);
+    node->unconfirmed = state->range_version >= PLACEMENT_SINCE_RESTORED_PLACEMENT;
     return node;
 }
 
@@ -162,7 +164,7 @@ void placement_apply_node_change(struct placement_state *state,
     struct placement_node *node = placement_state_node(state, change->node_id);
     const bool may_add = change->state == PLACEMENT_NODE_GONE ||
                          (change->field == PLACEMENT_NODE_STATE &&
-                          feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version));
+                          state->range_version >= PLACEMENT_SINCE_RESTORED_PLACEMENT);
     if (!node && may_add) node = add_skipped(state, change->node_id);
     struct buf unwanted = {0};
     struct buf *text = outcome->text ? outcome->text : &unwanted;

@@ -55,7 +55,7 @@ Test(placement_role_copy, the_later_phase_wins) {
 Test(placement_role_copy, a_past_backup_and_a_reopening_come_back) {
     const struct placement_promotion promotion = {9, 7};
     struct placement_history lost = {.permitted_ts = 5, .role.backup_id = CONTROL_UNNAMED_BACKUP};
-    state.range_version = feature_version(FEATURE_DRILLS);
+    state.range_version = PLACEMENT_SINCE_DRILLS;
     adopt(&lost);
     cr_assert_eq(state.history.role.backup_id, CONTROL_UNNAMED_BACKUP);
     lost.restore_phase = NOW_TS;
@@ -143,7 +143,7 @@ static struct history_hold *adopt_feed(uint64_t ts, uint32_t cluster_version) {
 }
 
 Test(placement_role_copy, a_feed_gets_its_latest_position_and_a_dropped_one_stays_away) {
-    cr_assert_null(adopt_feed(20, feature_version(FEATURE_ROLE_COPIES)));
+    cr_assert_null(adopt_feed(20, PLACEMENT_SINCE_ROLE_COPIES));
     cr_assert_eq(adopt_feed(20, CLUSTER_VERSION_NEWEST)->ts, 20);
     cr_assert_eq(adopt_feed(30, CLUSTER_VERSION_NEWEST)->ts, 30);
     struct history_hold *feed = adopt_feed(20, CLUSTER_VERSION_NEWEST);
@@ -201,7 +201,7 @@ Test(placement_role_copy, damaged_bytes_are_refused_or_harmless) {
         struct buf bytes = {0};
         struct placement_role_copy copy;
         lost.history.reopenings.count = (uint32_t)prng_below(&prng, 3);
-        lost.range_version = i % 2 ? CLUSTER_VERSION_NEWEST : feature_version(FEATURE_ROLE_COPIES);
+        lost.range_version = i % 2 ? CLUSTER_VERSION_NEWEST : PLACEMENT_SINCE_ROLE_COPIES;
         placement_role_copy_encode(&bytes, &lost, NOW_TS, 0);
         bytes.data[prng_below(&prng, bytes.len)] = (uint8_t)prng_below(&prng, 160);
         if (placement_role_copy_decode(slice_from_buf(&bytes), &copy))
