@@ -288,18 +288,12 @@ static bool add_backup_user(struct placement_driver *driver) {
     return true;
 }
 
-/* What precedes BIRTH in the log holds from the cluster's first moment. Nodes act on a setting
- * once the cluster version allows it. False: a proposal was dropped. */
+/* What precedes BIRTH in the log holds from the cluster's first moment. False: a proposal was
+ * dropped. */
 static bool prepare_birth(struct placement_driver *driver) {
-    const bool is_final = placement_driver_is_born_final(driver);
-    if (is_final && !placement_driver_bear_without_plaintext(driver)) return false;
-    const bool has_settings =
-        is_final || placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION_ADMIN);
-    if (!has_settings) return true;
+    if (!placement_driver_bear_without_plaintext(driver)) return false;
     /* A standby gets its primary's users. */
-    const bool adds_user =
-        driver->config.has_backup_user && !driver->config.is_born_closed &&
-        (is_final || placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION_ACCESS));
+    const bool adds_user = driver->config.has_backup_user && !driver->config.is_born_closed;
     if (adds_user && !add_backup_user(driver)) return false;
     return !driver->config.is_born_spread ||
            placement_driver_propose_setting(driver, SLICE_LITERAL(SETTING_SPREAD_LEASES),
@@ -329,8 +323,6 @@ static void form_or_bear(struct placement_driver *driver) {
         if (command.birth.node_count < driver->state.birth_nodes) goto out;
         if (!placement_driver_finalize_before_birth(driver)) goto out;
         if (driver->config.is_born_closed && !placement_history_restoring(&driver->state.history)) {
-            /* With an older program it stays unborn, rather than open. */
-            if (!feature_is_on(FEATURE_CLOSED_SITES, driver->state.range_version)) goto out;
             command = closing_command(driver);
         } else if (!prepare_birth(driver)) {
             goto out;

@@ -211,13 +211,8 @@ static void propose(const struct admin_call *call, const struct placement_comman
         propose_unchecked(call, command);
         return;
     }
-    if (version > PLACEMENT_COMMAND_VERSION_AUTOMATIC)
-        buf_printf(&driver->text,
-                   "this needs cluster version %u: `flotilla admin upgrade finalize`",
-                   PLACEMENT_CLUSTER_VERSION_OF(version));
-    else
-        buf_printf(&driver->text, "a member of placement runs an older program, which does not "
-                                  "understand this: upgrade it first");
+    buf_printf(&driver->text, "this needs cluster version %u: `flotilla admin upgrade finalize`",
+               PLACEMENT_CLUSTER_VERSION_OF(version));
     refuse(call, STATUS_INVALID);
 }
 
@@ -448,8 +443,7 @@ static bool read_pause_end(struct placement_driver *driver, struct slice *names,
     }
     names->len = len;
     *ret_until_ms = placement_driver_wall_ms(driver) + ms;
-    return feature_check(FEATURE_TIMED_PAUSES, driver->state.range_version, &driver->text) ==
-           STATUS_OK;
+    return true;
 }
 
 /* Pausing is a setting like others; this changes some names of its list. */

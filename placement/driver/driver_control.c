@@ -68,8 +68,7 @@ static void answer_take(struct control_call *call, enum status status) {
 }
 
 static bool hands_over(const struct placement_state *state) {
-    return state->history.role.role == CLUSTER_DEMOTED &&
-           feature_is_on(FEATURE_SEAMLESS_SWITCHES, state->range_version);
+    return state->history.role.role == CLUSTER_DEMOTED;
 }
 
 /* ---- questions ---- */
@@ -192,8 +191,7 @@ static void hold_changed(void *ctx, const struct placement_admin_reply *outcome)
     if (call->control.request.op == CONTROL_ACQUIRE && state->history.origin_shift)
         call->reply.origin_id = state->cluster_id ^ state->history.origin_shift;
     if (call->ends_silence) placement_driver_outdate_copies(call->driver);
-    if (call->control.request.op == CONTROL_MOVE && outcome->status == STATUS_NOT_FOUND &&
-        feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version))
+    if (call->control.request.op == CONTROL_MOVE && outcome->status == STATUS_NOT_FOUND)
         call->reply.dropped_ts = max_u64(state->stamps.drop, 1);
     if (call->control.request.op == CONTROL_MOVE && call->reply.holds)
         call->reply.awaits_copies = placement_driver_awaits_copies(call->driver, call->reply.holds);
@@ -293,19 +291,13 @@ static enum status encode_configuration(struct control_call *call) {
     struct placement_backup lost = {.parts = &parts};
     enum status status = placement_backup_decode(call->control.request.backup, &lost, &call->text);
     if (status == STATUS_OK && parts.len > 0) {
-        status =
-            feature_check(FEATURE_POLICY_PARTS, call->driver->state.range_version, &call->text);
         encode_u8(&policy, PLACEMENT_CONFIGURATION_OF_PARTS);
         buf_append(&policy, slice_from_buf(&parts));
     } else if (lost.state.policy) {
         access_policy_encode_whole(&policy, lost.state.policy);
     }
-    /* Members of an older release could not read these. They are only a preference. */
-    if (!feature_is_on(FEATURE_ISOLATION, call->driver->state.range_version))
-        placement_isolations_done(&lost.state.options.isolations);
     placement_configuration_encode(&call->backup, &lost.state, slice_from_buf(&policy));
-    if (call->control.request.op == CONTROL_FOLLOW && hands_over(&lost.state) &&
-        feature_is_on(FEATURE_SEAMLESS_SWITCHES, call->driver->state.range_version))
+    if (call->control.request.op == CONTROL_FOLLOW && hands_over(&lost.state))
         placement_configuration_add_handover(&call->backup, &lost.state);
     placement_state_done(&lost.state);
     buf_done(&parts);
@@ -331,11 +323,9 @@ static void propose_phase(struct control_call *call) {
         request.above_ts = max_u64(asked->above_ts, call->control.now_ts) + margin_ts(asked);
     if (asked->op == CONTROL_FOLLOW)
         request.above_ts = max_u64(asked->role.moment_ts, asked->role.begun_ts) + 1;
-    if (asked->op == CONTROL_RESTORE_FINISH &&
-        feature_is_on(FEATURE_SEAMLESS_SWITCHES, call->driver->state.range_version))
+    if (asked->op == CONTROL_RESTORE_FINISH)
         request.above_ts = min_u64(asked->above_ts, call->control.now_ts);
-    request.more_parts = asked->op != CONTROL_DEMOTE && asked->more_parts &&
-                         feature_is_on(FEATURE_POLICY_PARTS, call->driver->state.range_version);
+    request.more_parts = asked->op != CONTROL_DEMOTE && asked->more_parts;
     if (status != STATUS_OK)
         answer_take(call, status);
     else
@@ -346,15 +336,11 @@ static void propose_phase(struct control_call *call) {
 static bool is_baseless_closing(const struct control_call *call) {
     const struct placement_state *state = &call->driver->state;
     const struct control_request *asked = &call->control.request;
-    return asked->op == CONTROL_DEMOTE && asked->is_delegated && !state->history.role.backup_id &&
-           feature_is_on(FEATURE_DRILLS, state->range_version);
+    return asked->op == CONTROL_DEMOTE && asked->is_delegated && !state->history.role.backup_id;
 }
 
 static void change_phase(struct control_call *call) {
-    struct control_request *asked = &call->control.request;
-    if (asked->op == CONTROL_DEMOTE &&
-        !feature_is_on(FEATURE_CLOSED_SITES, call->driver->state.range_version))
-        asked->successor = 0;
+    const struct control_request *asked = &call->control.request;
     const uint64_t highest_ts =
         max_u64(asked->above_ts, max_u64(asked->role.moment_ts, asked->role.begun_ts));
     if ((!asked->restore_id && asked->op <= CONTROL_RESTORE_CANCEL) ||
@@ -391,20 +377,9 @@ void placement_driver_follow_control(struct placement_driver *driver,
 /* ---- the entry point ---- */
 
 static enum status check_cluster(struct control_call *call) {
-    const struct placement_state *state = &call->driver->state;
-    if (!state->born) {
-        buf_printf(&call->text, "the cluster has no ranges yet: start its nodes first");
-        return STATUS_UNAVAILABLE;
-    }
-    if (call->control.request.hold.tenant.len > 0 &&
-        !feature_is_on(FEATURE_LEDGERS, state->range_version)) {
-        buf_printf(&call->text, "a feed needs the permission backup on the whole cluster until "
-                                "`flotilla admin upgrade finalize`");
-        return STATUS_UNSUPPORTED;
-    }
-    return feature_check(control_op_is_of_role(call->control.request.op) ? FEATURE_STANDBYS
-                                                                         : FEATURE_BACKUPS,
-                         state->range_version, &call->text);
+    if (call->driver->state.born) return STATUS_OK;
+    buf_printf(&call->text, "the cluster has no ranges yet: start its nodes first");
+    return STATUS_UNAVAILABLE;
 }
 
 static void stamped(void *ctx, enum status status, uint64_t first, uint32_t count) {

@@ -181,8 +181,3 @@ bool placement_driver_finalize_before_birth(struct placement_driver *driver) {
     return !some_process_starts(driver) &&
            placement_driver_propose(driver, &finalize, NULL) == STATUS_OK;
 }
-
-bool placement_driver_is_born_final(const struct placement_driver *driver) {
-    return driver->state.range_version >= CLUSTER_VERSION_NEWEST ||
-           !has_older_program(&driver->state);
-}

@@ -109,7 +109,5 @@ enum status placement_driver_prepare_finalize(struct placement_driver *driver,
 /* Finalizes a cluster that is about to be born, unless an older program is part of it. False: the
  * birth has to wait for a later turn. */
 bool placement_driver_finalize_before_birth(struct placement_driver *driver) MUST_CHECK;
-/* Once that has succeeded: whether what is proposed next is applied with the newest version. */
-bool placement_driver_is_born_final(const struct placement_driver *driver);
 
 #endif

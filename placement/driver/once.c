@@ -32,14 +32,10 @@ struct attempt {
     struct buf body; /* JSON, or an encoded control_reply */
 };
 
-static bool takes_ids(const struct placement_driver *driver) {
-    return feature_is_on(FEATURE_ADMIN_REQUEST_IDS, driver->state.range_version);
-}
-
 enum status placement_driver_begin_change(struct placement_driver *driver, uint64_t now_us,
                                           uint64_t *ret_since) {
     if (!placement_driver_is_current(driver, now_us)) return STATUS_NOT_LEADER;
-    *ret_since = takes_ids(driver) ? placement_answers_next(&driver->state.answers) : 0;
+    *ret_since = placement_answers_next(&driver->state.answers);
     return STATUS_OK;
 }
 
@@ -66,7 +62,7 @@ static struct placement_admin_reply admit(struct placement_driver *driver,
     if (!placement_driver_is_current(driver, now_us))
         return (struct placement_admin_reply){.status = STATUS_NOT_LEADER,
                                               .text = placement_driver_not_leader_text(driver)};
-    if (!takes_ids(driver) || !placement_answers_is_new(&driver->state.answers, id))
+    if (!placement_answers_is_new(&driver->state.answers, id))
         return refusal(STATUS_UNKNOWN_OUTCOME, CANNOT_TELL);
     if (has_open_attempt(driver, id.client))
         return refusal(STATUS_BUSY, "an earlier attempt is still under way, and may take effect");

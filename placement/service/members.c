@@ -69,19 +69,8 @@ static const struct placement_member *record_of(const struct placement_driver *d
     return NULL;
 }
 
-/* A member without a record has not said yet what it understands. */
 bool placement_driver_understood(const struct placement_driver *driver, uint32_t version) {
-    struct raft_id_set ids;
-    raft_conf_state_members(&driver->conf, &ids);
-    if (version <= driver->state.command_version) return true;
-    if (version > PLACEMENT_COMMAND_VERSION_AUTOMATIC) return false; /* it waits for FINALIZE */
-    for (uint32_t i = 0; i < ids.count; i++) {
-        const struct placement_member *record = record_of(driver, ids.ids[i]);
-        if (ids.ids[i] != driver->config.member_id &&
-            (!record || record->command_version < version))
-            return false;
-    }
-    return true;
+    return version <= driver->state.command_version;
 }
 
 /* Ids are given in order: a higher one than this member has heard of is a newcomer's, who may lead
@@ -289,8 +278,7 @@ void placement_driver_join(struct placement_driver *driver,
                    "leads to cluster %016" PRIx64,
                    request->cluster_id, driver->state.cluster_id);
         refuse_join(driver, STATUS_MISMATCH, 0, done, ctx);
-    } else if (driver->state.command_version > PLACEMENT_COMMAND_VERSION_FIRST &&
-               request->command_version < driver->state.command_version) {
+    } else if (request->command_version < driver->state.command_version) {
         buf_printf(&driver->text,
                    "this member's binary is too old to read placement's log: upgrade it");
         refuse_join(driver, STATUS_MISMATCH, 0, done, ctx);
@@ -413,9 +401,7 @@ enum status placement_driver_keep_lead(struct placement_driver *driver, uint64_t
     struct placement_settings settings;
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
     driver->following.member_id = 0;
-    if (settings.values.keep_lead == member_id ||
-        !placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION_ADMIN))
-        return STATUS_OK;
+    if (settings.values.keep_lead == member_id) return STATUS_OK;
     struct buf value = {0};
     buf_printf(&value, "%" PRIu64, member_id);
     enum status status = placement_driver_propose_setting(driver, SLICE_LITERAL(SETTING_KEEP_LEAD),

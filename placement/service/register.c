@@ -59,10 +59,6 @@ static enum status check_form(const struct placement_register_request *request, 
 
 /* ---- whose certificate it is ---- */
 
-static bool is_certified_by_name(const struct placement_register_request *request) {
-    return request->certified.len && !placement_parse_node_id(request->certified);
-}
-
 static bool certificate_is_taken(const struct placement_state *state, struct slice certified) {
     for (uint32_t i = 0; i < state->node_count; i++) {
         const struct placement_node *node = &state->nodes[i];
@@ -195,19 +191,6 @@ static void propose(const struct register_call *call) {
     /* The backup of a restored placement may be older than the upgrade. */
     if (!feature_is_on(FEATURE_COPY_CHECKS, driver->state.range_version))
         command.registration.predecessor = 0;
-    if (!placement_driver_understood(driver, placement_command_version(&command))) {
-        /* Without its labels the node would get replicas that belong elsewhere. Without the name
-         * in its certificate nobody would believe it. */
-        if (is_certified_by_name(call->request) ||
-            (call->request->labels.len &&
-             driver->state.members.count < driver->conf.voters.count)) {
-            buf_printf(&driver->text, "not all members of placement have started yet");
-            answer(call, STATUS_UNAVAILABLE, RETRY_MS);
-            return;
-        }
-        /* An older member stands in the way of more than an id: names wait for the next start. */
-        command.registration.name = command.registration.labels = SLICE_EMPTY;
-    }
     if (driver->waiter_count >= PLACEMENT_WAITERS_MAX) {
         answer(call, STATUS_BUSY, RETRY_MS);
         return;

@@ -11,11 +11,9 @@
 #include "placement/state/members.h"
 #include "placement/state/options.h"
 
-/* The newest; each command is written in the oldest that has it. One beyond
- * PLACEMENT_COMMAND_VERSION_FIRST is proposed only when every member is known to understand it
- * (placement_driver_understood): who cannot apply what is committed has to stop. From
- * CLUSTER_VERSION_AUTOMATIC on, each cluster version has one version of commands, which
- * only FINALIZE brings into use. */
+/* The newest; each command is written in the oldest that has it. From CLUSTER_VERSION_AUTOMATIC on,
+ * each cluster version has one version of commands, which only FINALIZE brings into use
+ * (placement_driver_understood): a member that cannot apply what is committed has to stop. */
 #define PLACEMENT_COMMAND_VERSION_OF(cluster_version) ((cluster_version) + 1u)
 #define PLACEMENT_CLUSTER_VERSION_OF(command_version) ((command_version)-1u)
 #define PLACEMENT_COMMAND_VERSION PLACEMENT_COMMAND_VERSION_OF(CLUSTER_VERSION_NEWEST)
