@@ -1,8 +1,8 @@
 /* Which nodes beat to which (range/peers/beating.c). README.md says what is left out.
  *
- * At any time, a node may begin or cease to list the other, one of its workers may hang or go on,
- * and it may learn of the finalization. Once nothing has changed for a while, the right nodes must
- * be heard and the others be silent. Each name (-D) is a broken variant. */
+ * At any time, a node may begin or cease to list the other, and one of its workers may hang or go
+ * on. Once nothing has changed for a while, the right nodes must be heard and the others be silent.
+ * Each name (-D) is a broken variant. */
 
 #define PATIENCE 3             /* intervals of silence after which a node is away */
 #define SETTLED (3 * PATIENCE) /* intervals without a change */
@@ -11,8 +11,6 @@
 #define BEAT 1
 #define ECHO 2
 
-bool finalized;
-bool knows[2];    /* that the upgrade is finalized */
 bool lists[2];    /* a descriptor here lists the other node */
 bool hung[2];     /* one of its workers is */
 bool joined[2];   /* that worker had joined the round before it hung */
@@ -31,11 +29,6 @@ byte calm;
 #else
 #define ANSWERS(n) (answers[n] > 0)
 #endif
-#ifdef ECHO_BEFORE_FINALIZING
-#define ECHOES(n) true
-#else
-#define ECHOES(n) knows[n]
-#endif
 #ifdef ECHO_IS_ANSWERED
 #define WANTS_ANSWER(kind) (kind != NOTHING)
 #else
@@ -45,11 +38,10 @@ byte calm;
 inline send(n) {
     if
     :: ALL_JOINED(n) && lists[n] -> sent[n] = BEAT
-    :: ALL_JOINED(n) && !lists[n] && ANSWERS(n) -> sent[n] = (ECHOES(n) -> ECHO : BEAT)
+    :: ALL_JOINED(n) && !lists[n] && ANSWERS(n) -> sent[n] = ECHO
     :: else -> sent[n] = NOTHING
     fi;
-    joined[n] = false;
-    assert(sent[n] != ECHO || finalized)
+    joined[n] = false
 }
 
 inline receive(n) {
@@ -60,7 +52,7 @@ inline receive(n) {
 inline check(n) {
     assert(!hung[1 - n] || calm <= PATIENCE || silence[n] == PATIENCE);
     assert(calm < SETTLED || !lists[n] || hung[0] || hung[1] || silence[n] == 0);
-    assert(calm < SETTLED || lists[0] || lists[1] || !(knows[0] || knows[1]) || sent[n] == NOTHING);
+    assert(calm < SETTLED || lists[0] || lists[1] || sent[n] == NOTHING);
 #ifdef SHOW_HEARD_BY_ECHOES
     assert(!(calm == SETTLED && sent[n] == ECHO));
 #endif
@@ -68,15 +60,13 @@ inline check(n) {
 
 #define CHANGES(n) \
     :: atomic { lists[n] = !lists[n]; calm = 0 } \
-    :: atomic { hung[n] = !hung[n]; joined[n] = hung[n]; calm = 0 } \
-    :: atomic { finalized && !knows[n] -> knows[n] = true; calm = 0 }
+    :: atomic { hung[n] = !hung[n]; joined[n] = hung[n]; calm = 0 }
 
 active proctype nodes() {
 end:
     do
     CHANGES(0)
     CHANGES(1)
-    :: finalized = true
     :: atomic { send(0); send(1); receive(0); receive(1);
                 calm = (calm < SETTLED -> calm + 1 : SETTLED);
                 check(0); check(1) }

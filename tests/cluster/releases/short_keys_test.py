@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""A new node stores reserved keys short from its birth, and an upgraded one from its first restart
-after the finalization. Nodes of both kinds work together."""
+"""A new node stores reserved keys short from its birth, and an upgraded one from its first restart.
+Nodes of both kinds work together."""
 
 # Takes about 10 s.
 # Only in CI: it needs several seconds of processor time.
@@ -39,9 +39,6 @@ class ShortKeys(unittest.TestCase):
             servers.drop_security_options()
             servers.start().wait_led()
             timers.expect_open(servers, contents["timers"])
-            self.assertFalse([node for node in servers.nodes if "storage_conver" in node.log()])
-            finalize = ["admin", "upgrade", "finalize", "--placement", servers.placement_address]
-            cluster.wait_until("it is finalized", lambda: cluster.run(finalize)[0] == 0, 60, 0.2)
             cluster.wait_until("every node asks for a restart", lambda: all(
                 "storage_conversion_due" in node.log() for node in servers.nodes))
             for node in servers.nodes:
