@@ -1,5 +1,5 @@
-/* What nodes answer to `flotilla admin erase` (the requests are in maintenance.h). Since cluster
- * version 8. docs/internals/erasing.md has the whole procedure. All numbers are varints.
+/* What nodes answer to `flotilla admin erase` (the requests are in maintenance.h).
+ * docs/internals/erasing.md has the whole procedure. All numbers are varints.
  *
  *   result    phase u8 ‖ counts ‖ newest timestamp                           (storage/erase.h)
  *   replicas  now_us ‖ tidied_us ‖ retention_ms ‖ request_window_ms ‖ summaries ‖ removed bounds ‖

@@ -44,7 +44,7 @@ enum storage_erase_phase {
     STORAGE_ERASE_WAITING, /* for a reader of old files, or for a staged installation */
     STORAGE_ERASE_DONE,
     STORAGE_ERASE_FAILED,  /* the engine could not read or write */
-    STORAGE_ERASE_NO_ROOM, /* the disk is too full to rewrite the files; since cluster version 9 */
+    STORAGE_ERASE_NO_ROOM, /* the disk is too full to rewrite the files */
 };
 
 struct storage_erase_result {

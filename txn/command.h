@@ -128,8 +128,8 @@ struct txn_command {
     /* Since cluster version 5. The fingerprint covers neither. */
     bool reserved;    /* it may name reserved keys */
     bool short_lived; /* its request record is kept for minutes only */
-    /* Its bytes, and the rows of its locks, leave out the prefix of reserved keys. The router sets
-     * it from cluster version 6 on. The fingerprint is the same either way. */
+    /* Its bytes, and the rows of its locks, leave out the prefix of reserved keys. The fingerprint
+     * is the same either way. */
     bool short_keys;
     /* Set by the leader from cluster version 7 on: a stored number that is too wide for an
      * operation is an OVERFLOW. Before, it is NOT_A_NUMBER. */

@@ -14,8 +14,8 @@
  * no user's permission on these keys, so whatever comes from a user goes through
  * router_submit_narrowed or router_watch_narrow.
  *
- * Released routers refuse so long a bound. A range therefore begins at a reserved key only after
- * the operator has allowed it (range/core/bounds.c); until then the last range holds them all. */
+ * A range begins at a reserved key only while the setting spread-leases is on
+ * (range/core/bounds.c); until then the last range holds them all. */
 #ifndef FLOTILLA_TXN_RESERVED_H
 #define FLOTILLA_TXN_RESERVED_H
 

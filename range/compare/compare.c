@@ -1,4 +1,4 @@
-/* Comparing the replicas of a range, from cluster version 5 on.
+/* Comparing the replicas of a range.
  *
  *   1. The leader proposes a CHECKSUM entry (checksum.c): when the range is due
  *      (compare_schedule.c), or for `flotilla admin check`.

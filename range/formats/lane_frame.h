@@ -1,5 +1,5 @@
 /* What the lanes between two nodes (range/lanes/lanes.h) send beside plain Raft frames, on the same
- * stream, from cluster version 6 on. The first byte tells them from a Raft frame, which has a 1.
+ * stream. The first byte tells them from a Raft frame, which has a 1.
  *
  *   marked  := 2 u8 ‖ mark ‖ [Raft frame | piece]
  *   receipt := 3 u8 ‖ mark

@@ -7,7 +7,7 @@
  *   id      := worker varint ‖ number varint ‖ timestamp varint
  *
  * The notice that the sender's disk is down to its reserve (range/worker/reserve.c) takes the same
- * way to every worker, from cluster version 6 on.
+ * way to every worker.
  *
  *   no room := 2 u8, or 3 u8 if it has none for deletions either */
 #ifndef FLOTILLA_RANGE_PROBE_H

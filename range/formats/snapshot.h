@@ -8,8 +8,9 @@
  *             (family u8 ‖ key bytes ‖ value bytes)*                            sequence 1..
  *   ack    := verdict u8                 sequence: the one the receiver expects next
  *
- * From cluster version 6, a key with a run has its short form (storage/short_keys.h), and 0x80 is
- * added to its family. That does not depend on the form in either node's engine.
+ * A key with a run has its short form (storage/short_keys.h), and 0x80 is
+ * added to its family. That does not depend on the form in either node's engine. A node of 0.7.0
+ * sends the long form until placement has answered it.
  *
  * The sender keeps at most RANGE_SNAPSHOT_WINDOW frames unacknowledged and goes back to the
  * receiver's next expected one after a broken stream; the receiver takes frames in sequence only,

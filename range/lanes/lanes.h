@@ -19,7 +19,7 @@ struct range_lanes_config {
 struct range_lanes *range_lanes_new(const struct range_lanes_config *config);
 void range_lanes_free(struct range_lanes *lanes);
 
-/* Sends the messages of a valid Raft frame, now or later. From cluster version 6 only. Returns how
+/* Sends the messages of a valid Raft frame, now or later. Returns how
  * many were dropped because the queue is full; Raft finds that out by itself. */
 uint32_t range_lanes_send(struct range_lanes *lanes, struct slice frame, uint64_t now_us);
 /* False: the frame goes straight to the store. */

@@ -19,7 +19,7 @@ enum range_claim_action {
     RANGE_CLAIM_RELEASE,
     /* It claims nothing, but waits while the transaction whose id is `request_id` has a lock on its
      * one key. The answer is HELD, or after a while the refusal LOCKED, whose text then ends with a
-     * byte that is the lock's kind. Since cluster version 9. */
+     * byte that is the lock's kind. */
     RANGE_CLAIM_AWAIT,
 };
 
@@ -41,7 +41,7 @@ struct range_claim {
      * only those of its own kind (range/locks/interval_claims.c). Since cluster version 11. */
     struct slice end;
     struct slice client; /* for_write or with `end`, in its router alone: as in range_request */
-    uint32_t sleepers;   /* for_write: how many wait, for operators; 0 before cluster version 9 */
+    uint32_t sleepers;   /* for_write: how many wait, for operators */
 };
 
 static inline bool range_claim_is_sound(const struct range_claim *claim) {

@@ -25,7 +25,7 @@ struct range_close_request {
     uint64_t least; /* a timestamp that is recent enough; 0: only a new one is */
     uint32_t count; /* at least 1 */
     const struct range_close_question *questions;
-    bool issued; /* `least` is not 0, and the oracle has passed it; from cluster version 6 on */
+    bool issued; /* `least` is not 0, and the oracle has passed it */
     /* Only if `issued`: the worker sends no probes, and tells its standing in these ranges. */
     uint32_t witnessed_count;
     const uint64_t *witnessed;

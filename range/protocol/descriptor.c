@@ -8,8 +8,7 @@
  * Roles 3 to 5 occur in version 2 only, so that a version of the program that knows no joint
  * configurations stops at one, and at nothing else.
  *
- * From cluster version 6, a bound may be a reserved key. Release 0.2.0 refuses such a descriptor,
- * and its routers are never sent one (requests/released.h).
+ * A bound may be a reserved key.
  *
  * What is written is asserted and what is read is checked by the same function. */
 #include "range/protocol/descriptor.h"

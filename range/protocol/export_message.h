@@ -7,7 +7,7 @@
  *            page_bytes varint ‖ within bytes
  *   reply    compacted varint ‖ next key bytes ‖ within bytes ‖ rows (bytes: row*)
  *
- * A compacted reply says `broken` by naming a next key, which released routers then ignore. */
+ * A compacted reply says `broken` by naming a next key. */
 #ifndef FLOTILLA_RANGE_EXPORT_MESSAGE_H
 #define FLOTILLA_RANGE_EXPORT_MESSAGE_H
 

@@ -1,6 +1,6 @@
 /* What a router and the *batching proxy* of its writes, a node's own router, say to each other
- * (docs/internals/groups.md). These frames travel on the stream of requests, from cluster version 9
- * on. Their first byte tells them from those of request.h, and no store sees them.
+ * (docs/internals/groups.md). These frames travel on the stream of requests. Their
+ * first byte tells them from those of request.h, and no store sees them.
  *
  *   frame    0x81 ‖ message*
  *   message  kind u8 ‖ id varint ‖ body

@@ -1,5 +1,4 @@
-/* RENEW: leases whose renewals only their leader's memory holds (docs/internals/leases.md). Since
- * cluster version 6.
+/* RENEW: leases whose renewals only their leader's memory holds (docs/internals/leases.md).
  *
  *   request  action u8 ‖ count varint ‖ (lease id u64)*, in ascending unsigned order
  *   reply    ts varint ‖ count varint ‖ (state u8 ‖ ms varint)*
@@ -15,8 +14,8 @@
 #define RANGE_RENEW_TTL_MS_MAX 10000U /* a longer lease is renewed through the log */
 #define RANGE_TIMER_TTL_MS_MAX UINT64_C(9000000000000)
 
-/* In `meta.lease` of a lease's timer row (leases/rows.h). The row thus keeps the value that
- * released routers read, and any plain write of it takes the mark away. */
+/* In `meta.lease` of a lease's timer row (leases/rows.h). The row thus keeps its value,
+ * and any plain write of it takes the mark away. */
 enum range_timer_mark {
     RANGE_TIMER_LOGGED = 0,     /* the row's version is the time of the last renewal */
     RANGE_TIMER_IN_MEMORY = 1,  /* leaders may have noted later ones */

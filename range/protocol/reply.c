@@ -34,9 +34,9 @@
  * which then has bit 6. With the first, each version above 0 is followed by the row's meta
  * (storage/row_meta.h). With the second, count varint comes before row_count.
  *
- * From cluster version 6, bit 7 of the code says that the body is folded
+ * Bit 7 of the code says that the body is folded
  * (txn/reserved/short_form.h). A node folds replies only to a session that has sent a folded
- * request, or a command with `short_keys`. Released routers send neither. */
+ * request, or a command with `short_keys`. */
 #include "range/protocol/request.h"
 
 #include "base/assert.h"
@@ -45,7 +45,7 @@
 
 #define CODE_SHORT_KEYS 0x80U
 #define REPLY_MORE 1U
-/* As `until` of a compacted answer. Released routers ignore it, whereas they refuse a new flag. */
+/* As `until` of a compacted answer. */
 #define UNTIL_BROKEN 1U
 #define WATCH_COMPACTED 1U
 #define PROGRESS_ACTIVE 1U

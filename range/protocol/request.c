@@ -3,14 +3,14 @@
  *   GET       mode ‖ key_count varint ‖ keys (varint length, bytes each)
  *   SCAN      mode ‖ flags u8 (bit 0 reverse, bit 1 keys only) ‖ row_limit varint ‖
  *             byte_limit varint ‖ start (varint length, bytes) ‖ end (varint length, bytes) ‖
- *             from cluster version 10, with bit 2 of the flags: sample_bytes varint, not 0
+ *             with bit 2 of the flags: sample_bytes varint, not 0
  *             mode := read_mode u8 (with bit 7: a stale one with a greatest age; with bit 5: a
  *                     linearizable one or one at a timestamp that a follower may serve) ‖
  *                     at u64, only for RANGE_READ_AT ‖ greatest age in ms, varint, only with bit 7
  *             A GET may have a claim instead of a mode: 0x40 ‖ action u8 ‖ claim_flag u8 ‖
  *             priority zigzag ‖ age varint ‖ request id (varint length, bytes) ‖
- *             from cluster version 9, with bit 2 of the flags: sleepers varint, not 0
- *             From cluster version 8, a GET of request records has 0x10 ‖ request id (varint
+ *             with bit 2 of the flags: sleepers varint, not 0
+ *             A GET of request records has 0x10 ‖ request id (varint
  *             length, bytes) before its mode.
  *   WRITE     the encoded command, to the end of the call
  *   TRANSFER  to_node varint
@@ -26,10 +26,9 @@
  *   RENEW     see renew_message.h
  *   SIGNAL    see congestion.h; the range id and the epoch are ignored
  *
- * Options: bit 0 with_meta, bit 1 count_only, bit 2 reserved. From cluster version 6, bit 7 says
- * that the body is folded (txn/reserved/short_form.h). Released routers never send that. From
- * cluster version 8, bit 6 says that a client's name follows (client_name.h). From cluster version
- * 10, bit 5 is `holds_claims`.
+ * Options: bit 0 with_meta, bit 1 count_only, bit 2 reserved, bit 5 holds_claims. Bit 6 says that a
+ * client's name follows (client_name.h), and bit 7 that the body is folded
+ * (txn/reserved/short_form.h).
  *
  * The length before a call is a fixed u32, because it is filled in after the call was written in
  * place. */

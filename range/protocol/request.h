@@ -48,11 +48,11 @@ enum range_request_kind {
     RANGE_SPLIT = 7,           /* admin */
     RANGE_MERGE = 8,           /* admin: with the right neighbour */
     RANGE_WATCH = 9,           /* what became of an interval (watch_message.h) */
-    RANGE_CLOSE = 10,          /* up to when nothing did (close_message.h); cluster version 5 */
-    RANGE_EXPORT = 11,         /* rows for a backup (export_message.h); cluster version 5 */
-    RANGE_IMPORT = 12,         /* rows from a backup; cluster version 5 */
-    RANGE_RENEW = 13,          /* leases, in memory (renew_message.h); cluster version 6 */
-    RANGE_SIGNAL = 14,         /* of congestion (congestion.h); cluster version 7 */
+    RANGE_CLOSE = 10,          /* up to when nothing did (close_message.h) */
+    RANGE_EXPORT = 11,         /* rows for a backup (export_message.h) */
+    RANGE_IMPORT = 12,         /* rows from a backup */
+    RANGE_RENEW = 13,          /* leases, in memory (renew_message.h) */
+    RANGE_SIGNAL = 14,         /* of congestion (congestion.h) */
 };
 
 /* One change of a range's replicas, named by the node. */
@@ -81,7 +81,7 @@ enum range_read_mode {
 
 /* `at`: a timestamp that is made for the read. The reply says which, for the other ranges. */
 #define RANGE_AT_NOW UINT64_MAX
-/* A scan that ends here shows only its timestamp. From cluster version 10 any user may send it. */
+/* A scan that ends here shows only its timestamp. Any user may send it. */
 #define RANGE_LEAST_KEY SLICE_LITERAL("\0")
 
 struct range_request {
@@ -92,14 +92,13 @@ struct range_request {
     uint64_t timeout_us;      /* left when sent; the receiver adds its own clock */
     struct slice user;        /* for whom a router asks; empty: for itself */
     /* Of a claim, and of a request that has met a lock: who calls (client_name.h), for operators.
-     * Empty: it is not said. Since cluster version 8. */
+     * Empty: it is not said. */
     struct slice client;
     enum range_read_mode read_mode;
     bool follower; /* READ_LINEARIZABLE, READ_AT: a replica that does not lead may serve it */
-    /* The body is folded, and the router takes folded replies. Since cluster version 6. */
+    /* The body is folded, and the router takes folded replies. */
     bool short_keys;
-    /* WRITE: its sender has locked for update what it writes, so it waits for no such lock. Since
-     * cluster version 10. */
+    /* WRITE: its sender has locked for update what it writes, so it waits for no such lock. */
     bool holds_claims;
     uint64_t at;         /* READ_AT: a commit timestamp, or RANGE_AT_NOW */
     uint64_t max_age_ms; /* READ_STALE: a follower that is further behind, as far as it knows,
@@ -110,21 +109,20 @@ struct range_request {
     struct slice start, end; /* SCAN, WATCH, EXPORT, IMPORT; empty end: to the range's end */
     bool reverse;
     bool keys_only;
-    /* Since cluster version 5: */
     bool with_meta;      /* GET, SCAN: rows have `meta` */
     bool count_only;     /* SCAN: the reply has `count` in place of rows */
     bool reserved;       /* it may touch reserved keys */
     uint32_t row_limit;  /* SCAN; 0 or above RANGE_SCAN_ROWS_MAX: that maximum */
     uint32_t byte_limit; /* SCAN, of rows; 0 or above RANGE_REPLY_BYTES_MAX: that maximum */
     /* SCAN, forward, without `with_meta` or `count_only`; not 0: each row stands for about so many
-     * bytes of rows (sample_row.h). Since cluster version 10. */
+     * bytes of rows (sample_row.h). */
     uint64_t sample_bytes;
     union {
         struct slice command;   /* WRITE: encoded, unstamped */
         struct slice import;    /* IMPORT: encoded */
         struct slice split_key; /* SPLIT, MERGE: the first of the right one */
         /* GET, without a claim; not empty: a row is not the key's value, but the record that this
-         * request id has at that anchor (txn/request_query.h). Since cluster version 8. */
+         * request id has at that anchor (txn/request_query.h). */
         struct slice record_id;
     };
     uint64_t to_node; /* TRANSFER */

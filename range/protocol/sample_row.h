@@ -3,7 +3,7 @@
  *   rows varint, not 0 ‖ bytes varint
  *
  * Both are estimates for the live keys from the row's key up to the next row's, or to the end of
- * what the answer covers. Since cluster version 10. Threads: any. */
+ * what the answer covers. Threads: any. */
 #ifndef FLOTILLA_RANGE_PROTOCOL_SAMPLE_ROW_H
 #define FLOTILLA_RANGE_PROTOCOL_SAMPLE_ROW_H
 

@@ -48,8 +48,8 @@ struct range_event {
 struct range_watch_question {
     struct range_watch_position position;
     bool previous_values; /* events have them, too */
-    bool with_meta;       /* likewise; cluster version 5 */
-    bool exports;         /* it asks for rows in place of events; cluster version 5 */
+    bool with_meta;       /* likewise */
+    bool exports;         /* it asks for rows in place of events */
 };
 
 /* Where to go on, and what happened up to there; after the time-out perhaps nothing. */

@@ -19,12 +19,10 @@
  *
  * From cluster version 8 on, a member may have positions from 8 to 15. Its share then has the flag
  * of guards, two zero bytes in place of both positions, and behind them both as varints. A verdict
- * with such positions has 4 added to `follows`, and its positions as a varint. Older routers cannot
- * read that, and wait for the nodes.
+ * with such positions has 4 added to `follows`, and its positions as a varint.
  *
  * From cluster version 7 on, the owner's RELEASE has only an *excerpt* of the decision, with the
- * members of its own part. It leaves the locks of other parts alone. Older routers cannot read the
- * record of a large group, and wait for the nodes.
+ * members of its own part. It leaves the locks of other parts alone.
  *
  * From cluster version 10 on, a member may be an attempt (txn/attempt.h) that has read single keys.
  * Its request lies in the share that has its ANCHOR guard. Its conflict is a refusal by a guard,
@@ -32,8 +30,7 @@
  *
  * From that version on, a member may also put or insert a user's key with a lease.
  *
- * A refusal by a guard has 2 as `follows`. Routers of release 0.2.0 would rank it among the
- * operations' refusals and reach another decision. They cannot read this, and wait for the nodes.
+ * A refusal by a guard has 2 as `follows`.
  *
  * Shares and verdicts are in the order of their members. Beside DONE and refusals, an outcome may
  * leave its member out: LOCKED if a later group may have more luck, ENDED if it must go alone.
