@@ -17,7 +17,6 @@ struct doubt {
 struct column {
     struct doubt unsettled, other; /* the column's topic tells what the other doubt is */
     struct buf first_value;
-    bool has_value, has_several_values; /* of a status, among the rows that move money */
     uint64_t fitting_signs;
     struct doubt positive_purchases;
     bool has_negative_payment;
@@ -90,15 +89,6 @@ static bool is_status(enum import_topic topic) {
     return topic == IMPORT_ABOUT_STATUS || topic == IMPORT_ABOUT_STATE;
 }
 
-/* An empty status is a value like any other. */
-static void take_status(struct column *column, const struct import_row *row, struct slice value) {
-    if (!column->has_value) buf_assign(&column->first_value, value);
-    column->has_value = true;
-    column->has_several_values |=
-        !import_is_same_value(value, slice_from_buf(&column->first_value));
-    if (value.len > 0) note(&column->other, row, value);
-}
-
 /* Whether the type of a statement's row contradicts the sign that its amount would get. */
 static bool take_type(struct import_clues *clues, struct column *column,
                       const struct import_row *row, struct slice type) {
@@ -149,8 +139,8 @@ void import_clues_take(struct import_clues *clues, const struct import_row *row)
         if (reader->topics[i] == IMPORT_ABOUT_NO_MONEY) continue;
         struct column *column = &clues->columns[i];
         const struct slice value = import_reader_field(reader, i);
-        if (moves && is_status(reader->topics[i])) take_status(column, row, value);
         if (value.len == 0) continue;
+        if (moves && is_status(reader->topics[i])) note(&column->other, row, value);
         if (moves && import_words_say_unsettled(value) &&
             !import_reader_selects(reader, IMPORT_ONLY, i)) {
             note(&column->unsettled, row, value);
@@ -258,13 +248,11 @@ static void refuse(struct import_job *job, size_t index, const struct doubt *dou
 }
 
 /* No status is taken to mean that a row counts. --only names those that do, and then the column
- * is not judged. --except decides as much only if it leaves one value. */
+ * is not judged. What --except leaves, nobody has named. */
 static void judge_status(const struct import_clues *clues, size_t index) {
     struct import_job *job = clues->job;
     const struct column *column = &clues->columns[index];
-    const bool is_chosen = !column->has_several_values &&
-                           import_reader_has_selector(&job->reader, IMPORT_EXCEPT, index);
-    if (column->other.count == 0 || is_chosen) return;
+    if (column->other.count == 0) return;
     import_choices_add(job, clue_of(job, index, &column->other),
                        job->reader.topics[index] == IMPORT_ABOUT_STATUS
                            ? "and a status does not tell by itself whether money has moved"

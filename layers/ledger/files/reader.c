@@ -139,13 +139,6 @@ bool import_reader_selects(const struct import_reader *reader, enum import_selec
     return false;
 }
 
-bool import_reader_has_selector(const struct import_reader *reader, enum import_selector_kind kind,
-                                size_t index) {
-    for (size_t i = 0; i < reader->options.selector_count; i++)
-        if (reader->selected[i] == index && reader->options.selectors[i].kind == kind) return true;
-    return false;
-}
-
 static void select_row(const struct import_reader *reader, struct import_row *row) {
     for (size_t i = 0; i < reader->options.selector_count && row->kind == IMPORT_ROW; i++) {
         const enum import_selector_kind kind = reader->options.selectors[i].kind;

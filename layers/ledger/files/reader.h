@@ -82,8 +82,6 @@ enum status import_reader_next(struct import_reader *reader, struct buf *error,
 /* Any field of the current row, by its place in the header. */
 struct slice import_reader_field(const struct import_reader *reader, size_t index);
 bool import_is_same_value(struct slice value, struct slice given); /* as selectors compare them */
-bool import_reader_has_selector(const struct import_reader *reader, enum import_selector_kind kind,
-                                size_t index);
 /* Whether a selector of that kind lists that field's value. */
 bool import_reader_selects(const struct import_reader *reader, enum import_selector_kind kind,
                            size_t index);

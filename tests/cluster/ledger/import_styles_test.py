@@ -321,8 +321,10 @@ class Styles(unittest.TestCase):
                       self.refusal(rows("Failed", "Pending"), *GIRO, "--except=Status=Failed"))
         self.assertIn("say which rows count", self.refusal(
             rows("Hylätty", "Hylätty"), *GIRO, "--and", os.devnull, *GIRO))
-        for flag in "--only=Status=Hylätty", "--except=Status=Maksettu":
-            self.assertEqual(self.closing(rows("Maksettu", "Hylätty"), *GIRO, flag)["giro"], -200)
+        self.assertIn("say which rows count",
+                      self.refusal(rows("Failed", "Draft"), *GIRO, "--except=Status=Failed"))
+        self.assertEqual(
+            self.closing(rows("Maksettu", "Hylätty"), *GIRO, "--only=Status=Hylätty")["giro"], -200)
 
     def test_statuses_and_currencies_count_in_other_languages(self) -> None:
         rows = "Date,Amount,{}\n2024-01-01,-9.00,{}\n2024-01-02,-2.00,{}\n".format
@@ -333,7 +335,7 @@ class Styles(unittest.TestCase):
                 self.closing(rows(head, good, good), *GIRO, f"--only={head}={good}")["giro"], -1100)
             mixed = rows(head, good, bad)
             self.assertRegex(self.refusal(mixed, *GIRO), f"(?s)'{head}' .*{bad}")
-            self.assertEqual(self.closing(mixed, *GIRO, f"--except={head}={bad}")["giro"], -900)
+            self.assertEqual(self.closing(mixed, *GIRO, f"--only={head}={good}")["giro"], -900)
         self.assertIn("--date-column", self.refusal("Дата,Сумма\n2024-01-01,-9.00\n", *GIRO))
 
     def test_the_last_of_the_given_columns_needs_a_name(self) -> None:
@@ -365,7 +367,7 @@ class Styles(unittest.TestCase):
         rows = "".join(json.dumps({"id": kind, "kind": kind, "state": state, "date": "2024-01-01",
                                    "legs": {"a": "-1.00", "b": "1.00"}}) + "\n" for kind, state in
                        [("pending", "posted"), ("posting", "posted"), ("transfer", "declined")])
-        flags = ["--except=kind=pending", "--except=state=declined"]
+        flags = ["--except=kind=pending", "--only=state=posted"]
         self.assertIn("'state' is 'declined'", self.refusal(rows, flags[0]))
         self.assertIn("'kind' is 'pending'", self.refusal(rows, flags[1]))
         self.assertEqual(self.closing(rows, *flags)["b"], 100)
