@@ -64,7 +64,6 @@ placement_sources = files(
   'service/range_ids.c',
   'service/recall.c',
   'service/register.c',
-  'service/released_map.c',
   'service/rounds.c',
   'service/routers.c',
   'service/status.c',

@@ -336,12 +336,11 @@ struct placement_range_entry {
 
 /* Which part of the map is asked for. All zeros: the first page. */
 struct placement_ranges_query {
-    uint64_t range_id;  /* this range alone; 0: by key */
-    struct slice start; /* from the range that has this key on, or the first one behind it */
-    bool before;        /* instead up to the range that has the last keys before `start` */
-    uint64_t since;     /* only what is new since this version of the map; 0: everything */
-    uint32_t limit;     /* ranges in the answer; 0: PLACEMENT_PAGE_RANGES, which is the most */
-    bool released;      /* the asker is of release 0.2.0, and takes no reserved key as a bound */
+    uint64_t range_id;      /* this range alone; 0: by key */
+    struct slice start;     /* from the range that has this key on, or the first one behind it */
+    bool before;            /* instead up to the range that has the last keys before `start` */
+    uint64_t since;         /* only what is new since this version of the map; 0: everything */
+    uint32_t limit;         /* ranges in the answer; 0: PLACEMENT_PAGE_RANGES, which is the most */
     bool accepts_plaintext; /* the asker may run the writes of plaintext callers */
     bool without_nodes;     /* it needs no addresses */
 };

@@ -139,7 +139,6 @@ enum status placement_driver_ranges(struct placement_driver *driver, uint64_t no
  * never changed. */
 struct access_policy *placement_driver_policy(const struct placement_driver *driver);
 /* Then the revisions of its parts are the same on every member. */
-bool placement_driver_policy_is_in_parts(const struct placement_driver *driver);
 /* The certificates of removed nodes, as this member has applied them. False: they are still those
  * of `*version`, which begins at 0. Otherwise it replaces both. */
 bool placement_driver_retired(const struct placement_driver *driver, uint64_t *version,

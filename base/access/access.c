@@ -104,32 +104,13 @@ size_t access_policy_whole_bytes(const struct access_policy *policy) {
     return 1 + access_policy_summary(policy).whole_bytes;
 }
 
-static void encode(struct buf *out, const struct access_policy *policy, enum access_row_kind last,
-                   bool for_router) {
-    const uint32_t known = for_router ? ACCESS_ALL : ACCESS_KNOWN | ACCESS_OF_TUPLE;
+void access_policy_encode_whole(struct buf *out, const struct access_policy *policy) {
     size_t count;
     struct access_row *rows = access_rows_list(policy, 0, SLICE_EMPTY, &count);
     encode_u8(out, ACCESS_POLICY_VERSION);
-    for (size_t i = 0; i < count && rows[i].kind <= last; i++) {
-        struct access_row row = for_router ? access_row_without_salt(rows[i]) : rows[i];
-        const uint8_t permissions = access_permissions_encode(
-            row.kind == ACCESS_ROW_GRANT ? access_grant_permissions(&row) & known : 0);
-        if (permissions) row.value = slice_make(&permissions, 1);
-        if (permissions || row.kind != ACCESS_ROW_GRANT) access_row_encode(out, &row);
-    }
+    for (size_t i = 0; i < count; i++)
+        access_row_encode(out, &rows[i]);
     memory_free(rows);
-}
-
-void access_policy_encode_whole(struct buf *out, const struct access_policy *policy) {
-    encode(out, policy, ACCESS_ROW_REMOVED, false);
-}
-
-void access_policy_encode_version_6(struct buf *out, const struct access_policy *policy) {
-    encode(out, policy, ACCESS_ROW_LIMITS, true);
-}
-
-void access_policy_encode_released(struct buf *out, const struct access_policy *policy) {
-    encode(out, policy, ACCESS_ROW_GRANT, true);
 }
 
 bool access_row_valid(const struct access_row *row, size_t rank) {

@@ -13,7 +13,7 @@
  * REMOVED rows stay in placement: routers of release 0.7.0 would refuse the whole policy for one.
  *
  * Encoded whole: version u8 = 1 ‖ (kind u8 ‖ name, item, value: varint length ‖ bytes, each)*
- * Since cluster version 7 only released routers get this form (access_parts.h).
+ * Placement stored this form before cluster version 7. Now it has parts (access_parts.h).
  *
  * Threads: any. Rows and bytes live as long as their policy. */
 #ifndef FLOTILLA_BASE_ACCESS_ROWS_H
@@ -89,10 +89,5 @@ struct slice access_verifier_of(const struct access_policy *policy, struct slice
 /* For access_policy_decode, which takes at most ACCESS_POLICY_BYTES_MAX in this form. */
 void access_policy_encode_whole(struct buf *out, const struct access_policy *policy);
 size_t access_policy_whole_bytes(const struct access_policy *policy);
-/* Without the salts. Without `append` and audit rules too: release 0.3.0 would refuse the whole
- * policy for them, and so miss revocations. */
-void access_policy_encode_version_6(struct buf *out, const struct access_policy *policy);
-/* Likewise without the limits, for release 0.2.0. */
-void access_policy_encode_released(struct buf *out, const struct access_policy *policy);
 
 #endif

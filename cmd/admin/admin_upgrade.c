@@ -31,7 +31,7 @@ static const struct config_option finalize_options[] = {
               "finalize although a standby is behind; the standby then stops until it is upgraded",
               .flag_only = true),
     OPTION_OF(struct upgrade_options, PLACEMENT_ALLOW_OLD_ROUTERS, CONFIG_BOOL, allow_old_routers,
-              "false", "", 0, 0, "finalize although old routers run; they may misread new data",
+              "false", "", 0, 0, "finalize although old routers run; nodes then refuse them",
               .flag_only = true),
     UPGRADE_OPTIONS,
 };

@@ -105,9 +105,11 @@ bool placement_upgrade_refuses_routers(const struct placement_upgrade *upgrade, 
     }
     if (count > BLOCKERS_NAMED_MAX) buf_printf(out, "; and %u more", count - BLOCKERS_NAMED_MAX);
     if (count > 0)
-        buf_printf(out, ". The upgrade is not finalized, because an old router may misread new "
-                        "data: upgrade or stop each of these (`ss -tnp` on its host shows which "
-                        "process has a connection), or give --" PLACEMENT_ALLOW_OLD_ROUTERS);
+        buf_printf(
+            out,
+            ". The upgrade is not finalized, because nodes would refuse an old "
+            "router from then on: upgrade or stop each of these (`ss -tnp` on its host shows which "
+            "process has a connection), or give --" PLACEMENT_ALLOW_OLD_ROUTERS);
     return count > 0;
 }
 

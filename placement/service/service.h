@@ -199,10 +199,6 @@ void placement_census_done(struct placement_census *census);
 const struct placement_survival *placement_driver_survival(struct placement_driver *driver,
                                                            const struct placement_status *status);
 
-/* released_map.c: both rewrite their argument for an asker of release 0.2.0, into the arena. */
-void placement_released_query(struct arena *arena, struct placement_ranges_query *query);
-void placement_released_map(struct arena *arena, struct placement_range_map *map);
-
 /* status.c, for census.c. */
 
 /* All but what is counted over the ranges. Returns the status's nodes. */

@@ -74,11 +74,7 @@ enum status placement_driver_ranges(struct placement_driver *driver, uint64_t no
     struct placement_ranges_query own = *query;
     uint64_t first = first_version(driver);
     own.since = query->since >> VERSION_BITS == first >> VERSION_BITS ? query->since - first : 0;
-    if (query->released) placement_released_query(&driver->answer, &own);
     placement_view_page(&driver->view, &own, now_us, driver->config.silence_ms * 1000, &map);
-    bool found = map.range_count > 0;
-    if (query->released) placement_released_map(&driver->answer, &map);
-    if (query->range_id && found && map.range_count == 0) return STATUS_INVALID;
     *ret_map = map;
     return STATUS_OK;
 }
@@ -331,10 +327,6 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
         placement_view_entries(&driver->view, now_us, driver->config.silence_ms * 1000, &count);
     for (uint32_t i = 0; i < count; i++)
         placement_status_count(driver, &ret_status->ranges[i], ret_status, nodes);
-}
-
-bool placement_driver_policy_is_in_parts(const struct placement_driver *driver) {
-    return placement_policy_is_in_parts(&driver->state);
 }
 
 struct access_policy *placement_driver_policy(const struct placement_driver *driver) {

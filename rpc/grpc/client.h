@@ -42,7 +42,7 @@ struct rpc_call_options {
     bool retry_slow_connect;
     /* Why there is no connection is told in the core's words, as to a stream (unreachable.h). */
     bool unexplained;
-    /* The call says that its program is newer than release 0.2.0 (rpc_call_is_released). */
+    /* The call says which cluster version its program understands (rpc_call_version). */
     bool tells_release;
 };
 

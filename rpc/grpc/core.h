@@ -72,7 +72,7 @@ uint64_t rpc_timeout_from_deadline(gpr_timespec deadline);
 bool rpc_metadata_number(struct slice text, uint64_t *ret_value);
 
 /* ---- handshake metadata (rpc/link/handshake.h) ---- */
-#define RPC_HANDSHAKE_KEYS 9
+#define RPC_HANDSHAKE_KEYS 10
 
 struct rpc_handshake_metadata {
     size_t count;

@@ -538,10 +538,6 @@ const struct principal *rpc_stream_principal(const struct rpc_stream *stream) {
     return rpc_credentials_principal(&stream->credentials);
 }
 
-bool rpc_stream_peer_reads_reasons(const struct rpc_stream *stream) {
-    return stream->handshake.reads_reasons;
-}
-
 uint64_t rpc_stream_peer_node(const struct rpc_stream *stream) {
     return stream->handshake.node_id;
 }

@@ -105,7 +105,6 @@ const struct principal *rpc_stream_principal(const struct rpc_stream *stream);
 uint64_t rpc_stream_peer_node(const struct rpc_stream *stream);
 const struct rpc_handshake *rpc_stream_peer(const struct rpc_stream *stream); /* all that it said */
 uint64_t rpc_stream_peer_incarnation(const struct rpc_stream *stream);
-bool rpc_stream_peer_reads_reasons(const struct rpc_stream *stream);
 /* Server: it replaces a stream that the peer will half-close. */
 bool rpc_stream_is_successor(const struct rpc_stream *stream);
 

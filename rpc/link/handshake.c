@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/control/features.h"
+#include "base/numbers.h"
 #include "rpc/grpc/core.h"
 
 #define KEY_PROTOCOL "flotilla-protocol"
@@ -13,6 +15,7 @@
 #define KEY_TO_NODE "flotilla-to-node"
 #define KEY_INCARNATION "flotilla-incarnation"
 #define KEY_MEMBER "flotilla-member"
+#define KEY_VERSION "flotilla-version"
 #define KEY_REASONS "flotilla-reasons"
 #define KEY_TLS_ONLY "flotilla-tls-only"
 #define KEY_SUCCESSOR "flotilla-successor"
@@ -24,6 +27,8 @@
 #define KEY_FOR_CLIENTS "flotilla-for-clients"
 #define HINTS_ADVERTISED "advertised"
 #define HINTS_ALL "all"
+/* Of a caller that sends KEY_REASONS alone: the last release that does so understands it. */
+#define UNSAID_VERSION 10U
 
 static void add_text(struct rpc_handshake_metadata *metadata, const char *key, const char *text) {
     grpc_metadata *item = &metadata->items[metadata->count++];
@@ -38,6 +43,11 @@ static void add(struct rpc_handshake_metadata *metadata, const char *key, uint64
     add_text(metadata, key, text);
 }
 
+static void add_version(struct rpc_handshake_metadata *metadata, uint32_t version) {
+    add(metadata, KEY_VERSION, version);
+    if (version >= UNSAID_VERSION) add(metadata, KEY_REASONS, 1);
+}
+
 void rpc_handshake_write(struct rpc_handshake_metadata *metadata,
                          const struct rpc_identity *identity, const uint64_t *to_node) {
     metadata->count = 0;
@@ -46,10 +56,13 @@ void rpc_handshake_write(struct rpc_handshake_metadata *metadata,
     add(metadata, KEY_NODE, identity->node_id);
     add(metadata, KEY_INCARNATION, identity->incarnation);
     if (identity->member) add(metadata, KEY_MEMBER, 1);
-    if (identity->reads_reasons) add(metadata, KEY_REASONS, 1);
-    if (to_node) add(metadata, KEY_TO_NODE, *to_node);
-    if (!to_node && identity->client_address && identity->client_address[0])
+    if (to_node) {
+        add_version(metadata,
+                    identity->relayed_version ? identity->relayed_version : CLUSTER_VERSION_NEWEST);
+        add(metadata, KEY_TO_NODE, *to_node);
+    } else if (identity->client_address && identity->client_address[0]) {
         add_text(metadata, KEY_FOR_CLIENTS, identity->client_address);
+    }
 }
 
 void rpc_handshake_write_hints(struct rpc_handshake_metadata *metadata, enum rpc_hints hints) {
@@ -59,7 +72,7 @@ void rpc_handshake_write_hints(struct rpc_handshake_metadata *metadata, enum rpc
 }
 
 void rpc_handshake_write_release(struct rpc_handshake_metadata *metadata, bool is_tls_only) {
-    add(metadata, KEY_REASONS, 1);
+    add_version(metadata, CLUSTER_VERSION_NEWEST);
     if (is_tls_only) add(metadata, KEY_TLS_ONLY, 1);
 }
 
@@ -96,7 +109,7 @@ static enum rpc_hints read_hints(struct slice value) {
 
 void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshake *ret_handshake) {
     uint64_t protocol = 0, member = 0, successor = 0, reasons = 0, heartbeats = 0, brief = 0;
-    uint64_t tls_only = 0;
+    uint64_t tls_only = 0, version = 0;
     *ret_handshake = (struct rpc_handshake){0};
     for (size_t i = 0; i < metadata->count; i++) {
         struct slice key = rpc_slice_view(&metadata->metadata[i].key);
@@ -116,6 +129,8 @@ void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshak
             (void)rpc_metadata_number(value, &member);
         else if (slice_equal(key, SLICE_LITERAL(KEY_SUCCESSOR)))
             (void)rpc_metadata_number(value, &successor);
+        else if (slice_equal(key, SLICE_LITERAL(KEY_VERSION)))
+            (void)rpc_metadata_number(value, &version);
         else if (slice_equal(key, SLICE_LITERAL(KEY_REASONS)))
             (void)rpc_metadata_number(value, &reasons);
         else if (slice_equal(key, SLICE_LITERAL(KEY_TLS_ONLY)))
@@ -135,12 +150,24 @@ void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshak
     }
     ret_handshake->successor = successor != 0;
     ret_handshake->member = member != 0;
-    ret_handshake->reads_reasons = reasons != 0;
+    if (version == 0) version = reasons ? UNSAID_VERSION : CLUSTER_VERSION_FIRST;
+    ret_handshake->version = (uint32_t)min_u64(version, UINT32_MAX);
     ret_handshake->is_brief = brief != 0;
     ret_handshake->is_tls_only = tls_only != 0;
     ret_handshake->heartbeats = heartbeats < RPC_HEARTBEATS_ALWAYS ? (enum rpc_heartbeats)heartbeats
                                                                    : RPC_HEARTBEATS_ALWAYS;
     ret_handshake->protocol = protocol > UINT32_MAX ? UINT32_MAX : (uint32_t)protocol;
+}
+
+enum status rpc_handshake_check_version(uint32_t caller_version, uint32_t cluster_version,
+                                        struct buf *error) {
+    const uint32_t needed = (uint32_t)max_u64(cluster_version, CLUSTER_VERSION_OLDEST);
+    if (caller_version >= needed) return STATUS_OK;
+    buf_printf(error,
+               "the router, command or libflotilla that talks to the nodes is too old for cluster "
+               "version %" PRIu32 ": upgrade it (docs/upgrading.md)",
+               needed);
+    return STATUS_UNSUPPORTED;
 }
 
 static const char *noun_of(bool member) {

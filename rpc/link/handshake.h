@@ -9,9 +9,10 @@
  *   flotilla-member        1: that id, and flotilla-to-node, are members' of placement, not nodes'
  *   flotilla-incarnation   of the node's process (placement/messages.h); 0: not a node's
  *   flotilla-to-node       request only: the node id that is expected to answer; 0: any
- *   flotilla-reasons       request only; 1: the caller is newer than release 0.2.0. It decodes
- *                          reasons in replies, and bounds of ranges that are reserved keys. Calls
- *                          to placement, and for a node's maintenance, send it too
+ *   flotilla-version       request only: the newest cluster version that the caller understands.
+ *                          Calls to placement, and for a node's maintenance, send it too
+ *   flotilla-reasons       1, beside that. Release 0.7.0 sends it alone, and takes a caller without
+ *                          it for one that cannot decode all replies
  *   flotilla-tls-only      request of such a call only; 1: the caller's own ports take no plaintext
  *   flotilla-successor     request only; 1: it replaces a stream that the caller will half-close
  *   flotilla-certificate   request: 1, to hear of renewals; answer: the server's present digest
@@ -39,7 +40,7 @@ struct rpc_identity {
     uint64_t node_id;    /* 0: not a node */
     uint64_t incarnation;
     bool member;                /* node_id is that of a member of placement */
-    bool reads_reasons;         /* of a router, or of the one that a relay speaks for */
+    uint32_t relayed_version;   /* of the router that a relay speaks for; 0: this is no relay */
     const char *client_address; /* of a node; it outlives the server. NULL or empty: none */
 };
 
@@ -50,12 +51,16 @@ enum rpc_hints { RPC_HINTS_NONE, RPC_HINTS_ADVERTISED, RPC_HINTS_ALL };
 struct rpc_handshake {
     uint32_t protocol;
     uint64_t cluster_id, node_id, to_node, incarnation, certificate, program;
-    bool member, successor, reads_reasons, is_brief, is_tls_only;
+    bool member, successor, is_brief, is_tls_only;
+    uint32_t version; /* of a caller: flotilla-version, or the most that its silence allows */
     enum rpc_heartbeats heartbeats;
     enum rpc_hints hints;
     struct slice client_address; /* borrowed from the call; not checked */
 };
 
+/* UNSUPPORTED: a caller of that version could misread the cluster's data; `error` says so. */
+enum status rpc_handshake_check_version(uint32_t caller_version, uint32_t cluster_version,
+                                        struct buf *error) MUST_CHECK;
 /* The server's view of a caller, and the caller's view of the server that answered. MISMATCH:
  * `error` names both sides' values and the way out. UNAVAILABLE: own cluster id not known yet. */
 enum status rpc_handshake_check_caller(const struct rpc_identity *self,

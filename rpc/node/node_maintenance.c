@@ -13,12 +13,10 @@
 static enum status maintain(struct rpc_node *node, const struct rpc_call *call,
                             const Flotilla__V1__MaintainRequest *request, struct buf *reply) {
     struct range_store *store = atomic_load(&node->store);
-    /* Its map may lack ranges, which it would neither check nor recover. */
-    if (store && range_store_settings(store).spread_leases && rpc_call_is_released(call)) {
-        buf_printf(reply, "the setting spread-leases is on, so release 0.2.0 does not see all "
-                          "ranges; upgrade this program");
-        return STATUS_UNSUPPORTED;
-    }
+    /* Such a command may not see all ranges. */
+    const enum status status =
+        rpc_handshake_check_version(rpc_call_version(call), CLUSTER_VERSION_OLDEST, reply);
+    if (status != STATUS_OK) return status;
     if (store && request->cluster_id == node->identity.cluster_id &&
         request->node_id == node->identity.node_id)
         return range_store_maintain(store, rpc_slice_from_bytes(request->request), reply);

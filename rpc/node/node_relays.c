@@ -115,7 +115,7 @@ static void dial_target(struct node_relay *relay, struct slice message) {
         .method = "/flotilla.v1.Node/Requests",
         /* That of the router which it speaks for, and which decodes the replies. */
         .identity = {.cluster_id = node->identity.cluster_id,
-                     .reads_reasons = rpc_stream_peer_reads_reasons(relay->caller)},
+                     .relayed_version = rpc_stream_peer(relay->caller)->version},
         .to_node = relay->to_node,
         .stream = {.queue_bytes_max = RPC_RELAY_QUEUE_BYTES_MAX}};
     relay->target = rpc_connection_new(node->loop, &config, &target_events, relay);

@@ -70,8 +70,7 @@ static void session_send(struct range_session *base, struct slice frame) {
                          RPC_MESSAGE_BYTES_MAX);
 }
 
-/* Routers of older releases take a withheld answer for overload, and soon fail the read. So a
- * session may exceed a client's backlog, as long as its queue and the pool have room. */
+/* A session may exceed a client's backlog, as long as its queue and the pool have room. */
 static bool session_is_behind(struct range_session *base) {
     const struct account *account = rpc_stream_account(session_of(base)->stream);
     size_t held = account_held(account, ACCOUNT_ANSWERS);
@@ -100,6 +99,48 @@ static enum status take_forwarded(struct node_session *session, struct slice fra
     return router_proxy_receive(door->proxy, &session->peer, frame, rpc_loop_now_us(door->loop));
 }
 
+/* A router passes a denial on to its client with the text, and at once. A closed stream would only
+ * make the client time out. */
+static enum status deny(struct node_session *session, struct slice frame, struct slice why) {
+    if (range_is_forward_frame(frame)) return router_proxy_decline(&session->peer, frame);
+    struct decoder calls;
+    struct slice call;
+    struct buf replies = {0};
+    struct range_reply reply = {.code = RANGE_REPLY_DENIED, .text = why};
+    uint64_t range_id;
+    enum status status = range_frame_open(frame, &calls);
+    range_frame_begin(&replies);
+    while (status == STATUS_OK && range_frame_next(&calls, &call)) {
+        status = range_request_peek(call, &reply.call_id, &range_id);
+        if (status == STATUS_OK) range_reply_encode(&replies, &reply);
+    }
+    if (status == STATUS_OK) session_send(&session->base, slice_from_buf(&replies));
+    buf_done(&replies);
+    return status;
+}
+
+/* The version is checked for each frame, because an upgrade is finalized while sessions last. */
+static enum status take_frame(struct node_session *session, struct slice frame) {
+    struct range_store *store = session->door->store;
+    const uint32_t version = rpc_stream_peer(session->stream)->version;
+    const uint32_t cluster_version = range_store_version(store);
+    struct buf why = {0};
+    if (rpc_handshake_check_version(version, cluster_version, &why) != STATUS_OK) {
+        const enum status status = deny(session, frame, slice_from_buf(&why));
+        buf_done(&why);
+        return status;
+    }
+    /* A node that has just started cannot tell yet whether that router is too old. */
+    const bool must_wait =
+        cluster_version == CLUSTER_VERSION_UNKNOWN && version < CLUSTER_VERSION_NEWEST;
+    if (range_is_forward_frame(frame))
+        return must_wait ? router_proxy_decline(&session->peer, frame)
+                         : take_forwarded(session, frame);
+    if (!must_wait) return range_store_requests(store, &session->base, frame);
+    range_store_refuse_frame(&session->base, frame, RPC_NODE_RETRY_AFTER_US);
+    return STATUS_OK;
+}
+
 static void session_message(void *ctx, struct rpc_stream *stream, struct slice message) {
     struct node_session *session = ctx;
     struct range_store *store = session->door->store;
@@ -107,8 +148,7 @@ static void session_message(void *ctx, struct rpc_stream *stream, struct slice m
     struct slice frame;
     enum status status = rpc_frame_open(message, &in) ? STATUS_OK : STATUS_CORRUPTION;
     while (store && status == STATUS_OK && rpc_frame_next(&in, &frame)) {
-        status = range_is_forward_frame(frame) ? take_forwarded(session, frame)
-                                               : range_store_requests(store, &session->base, frame);
+        status = take_frame(session, frame);
         if (status != STATUS_BUSY) continue;
         metric_add(&metric_rpc_node_request_frames_refused_total, 1);
         limit_reached(LIMIT_RANGE_REQUESTS);
@@ -171,7 +211,7 @@ static void open_session(void *ctx, struct rpc_stream *stream) {
     if (principal->kind == PRINCIPAL_USER) session->base.user = slice_from_text(principal->name);
     session->base.of_server =
         principal->kind == PRINCIPAL_ROUTER || principal->kind == PRINCIPAL_NODE;
-    session->base.reads_reasons = rpc_stream_peer_reads_reasons(stream);
+    session->base.reads_reasons = true;
     atomic_init(&session->refs, 1);
     session->door = door;
     session->stream = rpc_stream_ref(stream);

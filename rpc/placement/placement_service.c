@@ -377,7 +377,6 @@ static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
         .before = message->before,
         .since = message->since,
         .limit = message->limit,
-        .released = rpc_call_is_released(call),
         .accepts_plaintext = rpc_call_may_relay_plaintext(call),
         .without_nodes = message->without_nodes,
     };
@@ -389,10 +388,7 @@ static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
     if (status == STATUS_OK && query.range_id == PLACEMENT_POLL_RANGE_ID)
         placement_driver_hear_poll(service->driver, placement_caller_of(call, arena), &query);
     if (status == STATUS_BUSY) text = SLICE_LITERAL(PLACEMENT_PLAINTEXT_WAIT);
-    if (status == STATUS_INVALID && query.range_id == 0) text = SLICE_LITERAL(HIDDEN_KEY);
-    if (status == STATUS_INVALID && query.range_id != 0)
-        text = SLICE_LITERAL("that range has only rows of leases and holds, which release 0.2.0 "
-                             "cannot reach; upgrade this program");
+    if (status == STATUS_INVALID) text = SLICE_LITERAL(HIDDEN_KEY);
     response.outcome = placement_outcome_of(arena, service->driver, status, text, 0);
     response.cluster_id = map.cluster_id;
     response.version = map.version;

@@ -217,7 +217,7 @@ enum status rpc_node_client_set_cluster(struct rpc_node_client *client, uint64_t
     if (cluster_id == 0) return STATUS_MISMATCH;
     if (client->identity.cluster_id == cluster_id) return STATUS_OK;
     if (client->identity.cluster_id != 0) return STATUS_MISMATCH;
-    client->identity = (struct rpc_identity){.cluster_id = cluster_id, .reads_reasons = true};
+    client->identity = (struct rpc_identity){.cluster_id = cluster_id};
     if (client->local_node != 0) return STATUS_OK;
     struct idmap_node *at = NULL;
     while ((at = idmap_next(&client->nodes, at)))

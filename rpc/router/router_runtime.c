@@ -70,6 +70,11 @@ static void hear_cluster(struct router_runtime *runtime, const struct placement_
 /* False: the answer is of no use. */
 static bool take_page(struct router_runtime *runtime, enum status status, struct slice text,
                       const struct placement_client_map *map) {
+    if (status == STATUS_OK && map->born && map->cluster_version < CLUSTER_VERSION_OLDEST) {
+        status = STATUS_UNSUPPORTED;
+        text = SLICE_LITERAL("the cluster is too old for this program: upgrade its servers, and "
+                             "finalize (docs/upgrading.md)");
+    }
     buf_assign(&runtime->failure, status == STATUS_OK ? SLICE_EMPTY : text);
     runtime->denied = status == STATUS_MISMATCH;
     if (status != STATUS_OK) {

@@ -28,28 +28,14 @@ struct policy_feed {
     struct placement_client *placement;
     struct login_service *logins;
     struct rpc_timer timer;
-    uint64_t checksum;     /* of the server's policy, if that came whole; otherwise 0 */
     uint64_t confirmed_us; /* when placement last confirmed the server's policy */
     bool warned;           /* that this is long ago */
-    bool in_parts;         /* placement has shown that it knows such requests */
-    bool knows_ledgers;    /* likewise, for that field */
     struct pass pass;
     uint64_t retired_checksum; /* of the server's retired nodes */
     bool wants_retired;        /* placement's are others */
 };
 
 /* ---- the policy ---- */
-
-static enum status take_whole(struct policy_feed *feed, struct slice bytes) {
-    struct access_policy *policy;
-    if (!bytes.len) return STATUS_OK;
-    enum status status = access_policy_decode(bytes, &policy);
-    if (status) return status;
-    feed->checksum = checksum64(bytes);
-    rpc_server_set_policy(feed->server, policy);
-    access_policy_unref(policy);
-    return STATUS_OK;
-}
 
 /* The server gets only a draft with placement's checksum, never a mixture of two policies.
  * BUSY: more is to be fetched. */
@@ -63,7 +49,6 @@ static enum status take_page(struct policy_feed *feed,
     if (!status && pass->next_part > 0) return STATUS_BUSY;
     if (!status && access_policy_summary(pass->draft).checksum == response->checksum) {
         pass->since = response->revision;
-        feed->checksum = 0;
         if (pass->draft != rpc_server_policy(feed->server))
             rpc_server_set_policy(feed->server, pass->draft);
         return STATUS_OK;
@@ -96,20 +81,11 @@ static enum status take_retired(struct policy_feed *feed,
     return STATUS_OK;
 }
 
-static enum status take_policy(struct policy_feed *feed,
-                               const Flotilla__V1__GetPolicyResponse *response) {
-    /* Parts that were asked for without `knows_ledgers` lack something if placement knows it. */
-    bool asked_parts = feed->in_parts && feed->knows_ledgers == (bool)response->knows_ledgers;
-    feed->knows_ledgers = response->knows_ledgers;
-    feed->in_parts = response->has_parts;
-    if (!response->has_parts) return take_whole(feed, rpc_slice_from_bytes(response->policy));
-    return asked_parts ? take_page(feed, response) : STATUS_BUSY;
-}
-
 static enum status install(struct policy_feed *feed,
                            const Flotilla__V1__GetPolicyResponse *response) {
+    if (!response->has_parts) return STATUS_UNSUPPORTED; /* the cluster is too old */
     const enum status of_retired = take_retired(feed, response);
-    const enum status of_policy = take_policy(feed, response);
+    const enum status of_policy = take_page(feed, response);
     return of_policy ? of_policy : of_retired;
 }
 
@@ -117,7 +93,7 @@ static enum status install(struct policy_feed *feed,
 static void end_poll(struct policy_feed *feed, enum status status, bool fetching) {
     uint64_t now_us = rpc_loop_now_us(feed->loop);
     if (status == STATUS_OK) feed->confirmed_us = now_us;
-    if (status != STATUS_OK && !fetching) feed->in_parts = feed->wants_retired = false;
+    if (status != STATUS_OK && !fetching) feed->wants_retired = false;
     bool stale = now_us - feed->confirmed_us > STALE_WARNING_US;
     if (stale && !feed->warned)
         log_warn("policy_stale",
@@ -146,15 +122,11 @@ static enum placement_verdict on_policy(void *ctx, enum status status, struct sl
 static void poll_placement(struct rpc_timer *timer) {
     struct policy_feed *feed = CONTAINER_OF(timer, struct policy_feed, timer);
     Flotilla__V1__GetPolicyRequest request = FLOTILLA__V1__GET_POLICY_REQUEST__INIT;
-    request.checksum = feed->checksum;
+    request.in_parts = request.knows_ledgers = true;
+    request.checksum = access_policy_summary(feed->pass.draft).checksum;
+    request.since = feed->pass.since;
+    request.first_part = feed->pass.next_part;
     request.wants_retired = feed->wants_retired;
-    if (feed->in_parts) {
-        request.in_parts = true;
-        request.knows_ledgers = feed->knows_ledgers;
-        request.checksum = access_policy_summary(feed->pass.draft).checksum;
-        request.since = feed->pass.since;
-        request.first_part = feed->pass.next_part;
-    }
     placement_client_call(feed->placement, PLACEMENT_METHOD("GetPolicy"), &request.base, on_policy,
                           NULL, feed);
 }

@@ -1,19 +1,11 @@
 #include "rpc/security/policy_source.h"
 
 #include "base/access/access_change.h"
-#include "base/access/access_grant.h"
 #include "base/access/access_parts.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "rpc/placement/placement_messages.h"
 #include "rpc/security/login/login_service.h"
 #include "rpc/security/tls/tls.h"
-
-/* The server's policy in a released form. It is made when a router asks for it. */
-struct edition {
-    struct buf bytes; /* empty: it is outdated */
-    uint64_t checksum;
-};
 
 struct policy_source {
     struct rpc_loop *loop;
@@ -21,64 +13,20 @@ struct policy_source {
     struct placement_driver *driver;
     const struct clock *clock;
     struct rpc_turn_hook hook;
-    struct edition version_6, released; /* for releases 0.3.0 and 0.2.0 */
-    struct access_policy *version_7;    /* for 0.4.0; counted. NULL: it is outdated. */
-    struct retired_nodes retired;       /* as the server has them */
+    struct retired_nodes retired; /* as the server has them */
     uint64_t retired_version, retired_checksum;
     struct arena arena;           /* of the request at hand */
     struct login_service *logins; /* both NULL without TLS */
     struct password_checker *checker;
 };
 
-static void publish(struct policy_source *source, struct access_policy *policy) {
-    rpc_server_set_policy(source->server, policy);
-    buf_clear(&source->version_6.bytes);
-    buf_clear(&source->released.bytes);
-    access_policy_unref(source->version_7);
-    source->version_7 = NULL;
-}
-
-/* Release 0.4.0 would refuse the whole policy for a ledger's permission, and so miss revocations.
- * The revisions of this copy need not continue those of the last one: a router that ends up with
- * another checksum fetches all parts again. */
-static const struct access_policy *policy_without_ledgers(struct policy_source *source) {
-    struct access_policy *policy = rpc_server_policy(source->server);
-    size_t count;
-    if (source->version_7) return source->version_7;
-    source->version_7 = access_policy_ref(policy);
-    struct access_row *grants = access_rows_list(policy, ACCESS_ROW_GRANT, SLICE_EMPTY, &count);
-    for (size_t i = 0; i < count; i++) {
-        struct access_row grant = grants[i];
-        const uint8_t kept = access_permissions_encode(access_grant_permissions(&grant) &
-                                                       ~(uint32_t)ACCESS_OF_LEDGERS);
-        if (kept == grant.value.data[0]) continue;
-        grant.value = slice_make(&kept, 1);
-        if (kept)
-            ASSERT(access_policy_put(&source->version_7, &grant));
-        else
-            access_policy_delete(&source->version_7, &grant);
-    }
-    memory_free(grants);
-    return source->version_7;
-}
-
-/* A released router keeps its last policy when it gets an error or too many bytes. So in place of
- * a large policy it gets one without users: it then serves only root's certificate. */
-static const struct edition *edition_for(struct policy_source *source, bool released) {
-    const struct access_policy *policy = rpc_server_policy(source->server);
+/* A router that is too old for the present policy would keep its last one after an error, and miss
+ * revocations. So it gets one without users, whole: it then serves only root's certificate. */
+static void add_root_alone(struct buf *bytes, Flotilla__V1__GetPolicyResponse *response) {
     const struct access_row root = {.kind = ACCESS_ROW_USER, .name = SLICE_LITERAL(ACCESS_ROOT)};
-    struct edition *edition = released ? &source->released : &source->version_6;
-    if (edition->bytes.len > 0) return edition;
-    if (access_policy_whole_bytes(policy) > ACCESS_POLICY_BYTES_MAX) {
-        encode_u8(&edition->bytes, ACCESS_POLICY_VERSION);
-        access_row_encode(&edition->bytes, &root);
-    } else if (released) {
-        access_policy_encode_released(&edition->bytes, policy);
-    } else {
-        access_policy_encode_version_6(&edition->bytes, policy);
-    }
-    edition->checksum = checksum64(slice_from_buf(&edition->bytes));
-    return edition;
+    encode_u8(bytes, ACCESS_POLICY_VERSION);
+    access_row_encode(bytes, &root);
+    response->policy = rpc_bytes_from_slice(slice_from_buf(bytes));
 }
 
 static void add_page(const struct access_policy *policy,
@@ -114,7 +62,8 @@ static void add_retired(struct policy_source *source, Flotilla__V1__GetPolicyRes
 static void follow_driver(struct rpc_turn_hook *hook) {
     struct policy_source *source = CONTAINER_OF(hook, struct policy_source, hook);
     struct access_policy *policy = placement_driver_policy(source->driver);
-    if (policy && policy != rpc_server_policy(source->server)) publish(source, policy);
+    if (policy && policy != rpc_server_policy(source->server))
+        rpc_server_set_policy(source->server, policy);
     if (!placement_driver_retired(source->driver, &source->retired_version, &source->retired))
         return;
     source->retired_checksum = retired_nodes_checksum(&source->retired);
@@ -130,19 +79,15 @@ static void reply_policy(struct policy_source *source, struct rpc_call *call,
         &source->arena, source->driver, current ? STATUS_OK : STATUS_NOT_LEADER,
         current ? SLICE_EMPTY : placement_driver_not_leader_text(source->driver), 0);
     struct buf page = {0};
-    response.has_parts = placement_driver_policy_is_in_parts(source->driver);
+    /* Release 0.7.0 begins with a request that has neither field. */
+    response.has_parts = request->knows_ledgers || !request->in_parts;
     response.knows_ledgers = true;
     response.retired_checksum = source->retired_checksum;
     if (current && request->wants_retired) add_retired(source, &response);
-    if (current && request->in_parts && response.has_parts) {
-        add_page(request->knows_ledgers ? rpc_server_policy(source->server)
-                                        : policy_without_ledgers(source),
-                 request, &page, &response);
-    } else if (current) {
-        const struct edition *edition = edition_for(source, rpc_call_is_released(call));
-        if (request->checksum != edition->checksum)
-            response.policy = rpc_bytes_from_slice(slice_from_buf(&edition->bytes));
-    }
+    if (current && request->knows_ledgers)
+        add_page(rpc_server_policy(source->server), request, &page, &response);
+    else if (current)
+        add_root_alone(&page, &response);
     rpc_call_reply_message(call, &response.base);
     buf_done(&page);
 }
@@ -169,7 +114,7 @@ struct policy_source *policy_source_new(struct rpc_loop *loop, struct rpc_server
     *source =
         (struct policy_source){.loop = loop, .server = server, .driver = driver, .clock = clock};
     struct access_policy *built_in = access_policy_new();
-    publish(source, built_in);
+    rpc_server_set_policy(server, built_in);
     access_policy_unref(built_in);
     follow_driver(&source->hook);
     source->hook.end_of_turn = follow_driver;
@@ -187,9 +132,6 @@ void policy_source_free(struct policy_source *source) {
     if (source->checker) password_checker_free(source->checker);
     if (source->logins) login_service_free(source->logins);
     rpc_loop_remove_hook(source->loop, &source->hook);
-    buf_done(&source->version_6.bytes);
-    buf_done(&source->released.bytes);
-    access_policy_unref(source->version_7);
     arena_done(&source->arena);
     retired_nodes_done(&source->retired);
     memory_free(source);

@@ -190,19 +190,6 @@ Test(access, roles_and_grants_are_bounded) {
     cr_assert(!CHANGE(ACCESS_ROLE_REMOVE, .role = S("r2")));
 }
 
-Test(access, release_0_3_0_gets_neither_append_nor_audit_rules) {
-    struct buf before = {0};
-    struct buf after = {0};
-    access_policy_encode_whole(&before, policy);
-    policy_allow(&policy, "ada", ACCESS_APPEND, "b");
-    policy_allow(&policy, "ada", ACCESS_APPEND, "c");
-    cr_assert(!CHANGE(ACCESS_AUDIT_ADD, .prefix = S("b")));
-    access_policy_encode_version_6(&after, policy);
-    cr_assert(slice_equal(slice_from_buf(&before), slice_from_buf(&after)));
-    buf_done(&before);
-    buf_done(&after);
-}
-
 Test(access, the_public_copy_has_no_salt) {
     const struct access_verifier verifier = {.public_key = "key", .salt = "the salt"};
     struct buf bytes = {0};
@@ -215,8 +202,7 @@ Test(access, the_public_copy_has_no_salt) {
         access_part_encode(&bytes, policy, part, false);
     cr_assert_null(memmem(bytes.data, bytes.len, "the salt", 8));
     buf_clear(&bytes);
-    access_policy_encode_version_6(&bytes, policy);
-    cr_assert_null(memmem(bytes.data, bytes.len, "the salt", 8));
+    access_policy_encode_whole(&bytes, policy);
     access_policy_unref(policy);
     cr_assert_eq(access_policy_decode(slice_make(bytes.data, bytes.len - 1), &policy),
                  STATUS_CORRUPTION);

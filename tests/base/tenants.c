@@ -79,24 +79,18 @@ Test(tenants, a_large_request_passes_and_later_ones_pay_for_it) {
     cr_assert_eq(wait_us(ada, 1, 5 * SECOND_US), 0);
 }
 
-Test(tenants, limits_go_with_their_user_and_are_hidden_from_the_release) {
+Test(tenants, limits_go_with_their_user) {
     const struct access_limits some = {.requests_per_s = 1};
-    struct buf before = {0}, after = {0};
     cr_assert_eq(limit(SLICE_LITERAL("bob"), some), STATUS_NOT_FOUND);
     cr_assert_eq(limit(SLICE_LITERAL("root"), some), STATUS_INVALID);
     cr_assert_eq(
         change((struct access_change){.kind = ACCESS_USER_LIMIT, .user = ADA, .limits = ADA}),
         STATUS_INVALID);
-    access_policy_encode_version_6(&before, policy);
     cr_assert_eq(limit(ADA, some), STATUS_OK);
-    access_policy_encode_released(&after, policy);
-    cr_assert(slice_equal(slice_from_buf(&before), slice_from_buf(&after)));
     cr_assert_eq(access_limits_of(policy, ADA).requests_per_s, 1);
     cr_assert_eq(change((struct access_change){.kind = ACCESS_USER_REMOVE, .user = ADA}),
                  STATUS_OK);
     cr_assert_eq(access_limits_of(policy, ADA).requests_per_s, 0);
-    buf_done(&before);
-    buf_done(&after);
 }
 
 Test(tenants, the_busiest_are_named_until_they_rest) {

@@ -20,7 +20,6 @@ test_sources = files(
   'driver/recovery_test.c',
   'driver/registration_test.c',
   'driver/rounds_test.c',
-  'driver/spread_test.c',
   'driver/upgrade_test.c',
   'driver/writers_test.c',
   'harness/calls.c',

@@ -148,8 +148,8 @@ void rpc_server_set_token_verifier(struct rpc_server *server,
 const struct principal *rpc_call_principal(const struct rpc_call *call);
 /* Unix time at which the caller's certificate became valid. 0: it has none. */
 int64_t rpc_call_certified_s(const struct rpc_call *call);
-/* The caller has not said that it is newer than release 0.2.0 (rpc/link/handshake.h). */
-bool rpc_call_is_released(const struct rpc_call *call);
+/* The newest cluster version that the caller understands (rpc/link/handshake.h). */
+uint32_t rpc_call_version(const struct rpc_call *call);
 /* The call is in plaintext, or comes from a server that has not said that it takes only TLS. */
 bool rpc_call_may_relay_plaintext(const struct rpc_call *call);
 /* The caller wants an answer long before its deadline, even if that leaves work undone. */

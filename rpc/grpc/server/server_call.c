@@ -29,10 +29,10 @@ struct rpc_call {
     bool unauthorized;  /* cancelled for that; its handler has yet to answer */
     bool dismissed;     /* it was open when the clients were sent away */
     bool sent_away;     /* cancelled for that; its handler has yet to answer */
-    bool released;      /* rpc_call_is_released */
     bool is_brief;      /* rpc_call_is_brief */
     bool is_tls_only;   /* as the caller has said of its own ports */
     bool refused;       /* rpc_call_mark_refused */
+    uint32_t version;   /* rpc_call_version */
     struct rpc_timing timing;
     size_t request_bytes;
     struct account *account; /* counted, or NULL */
@@ -75,7 +75,7 @@ static struct rpc_call *call_new(struct rpc_server *server, struct rpc_accept *a
     call->call = accept->call;
     call->deadline = accept->deadline;
     call->credentials = accept->credentials;
-    call->released = !accept->handshake.reads_reasons;
+    call->version = accept->handshake.version;
     call->is_brief = accept->handshake.is_brief;
     call->is_tls_only = accept->handshake.is_tls_only;
     call->path = rpc_method_path(accept->method->method);
@@ -380,8 +380,8 @@ bool rpc_call_is_brief(const struct rpc_call *call) {
     return call->is_brief;
 }
 
-bool rpc_call_is_released(const struct rpc_call *call) {
-    return call->released;
+uint32_t rpc_call_version(const struct rpc_call *call) {
+    return call->version;
 }
 
 bool rpc_call_may_relay_plaintext(const struct rpc_call *call) {

@@ -205,15 +205,17 @@ class Users(unittest.TestCase):
         self.assertNotEqual(code, 0)
         self.assertIn("@ledger:shop/", error)
 
-    def test_a_router_of_0_4_0_gets_a_policy_that_it_can_read(self):
-        def grants_in_answer_to(request):
+    def test_a_router_that_knows_no_ledgers_gets_the_policy_of_root_alone(self):
+        def answer_to(request):
             with cluster.grpc_channel(self.c.placement_address, [], self.c.certs("router")) as way:
-                answer = way.unary_unary("/flotilla.v1.Placement/GetPolicy")(request, timeout=60)
-            return answer.count(SHOP.encode())
+                return way.unary_unary("/flotilla.v1.Placement/GetPolicy")(request, timeout=60)
 
-        in_parts, knows_ledgers = b"\x10\x01", b"\x28\x01"
-        self.assertEqual(grants_in_answer_to(in_parts + knows_ledgers)
-                         - grants_in_answer_to(in_parts), 2)
+        in_parts, knows_ledgers, has_parts = b"\x10\x01", b"\x28\x01", b"\x18\x01"
+        root_alone = b"\x12\x09\x01\x01\x04root\x00\x00"  # base/access/access_rows.h
+        self.assertIn(SHOP.encode(), answer_to(in_parts + knows_ledgers))
+        self.assertIn(root_alone + has_parts, answer_to(b""))
+        self.assertIn(root_alone, answer_to(in_parts))
+        self.assertNotIn(root_alone + has_parts, answer_to(in_parts))
 
     def test_a_feed_delivers_fields(self):
         fed = self.db["root"].ledger("fed")

@@ -120,7 +120,9 @@ class Users(unittest.TestCase):
 
     def test_only_the_leader_tells_the_policy(self):
         def told():
-            answers = [placement.GetPolicyResponse.FromString(ask(b"", 20)) for ask in calls]
+            request = placement.GetPolicyRequest(in_parts=True, knows_ledgers=True)
+            answers = [placement.GetPolicyResponse.FromString(ask(request.SerializeToString(), 20))
+                       for ask in calls]
             policies = [answer.policy for answer in answers if answer.policy]
             return len(policies) == 1 and policies[0]
         wait_monitors(add_user("una", "monitor"))

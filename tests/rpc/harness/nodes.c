@@ -1,5 +1,7 @@
 #include "tests/rpc/harness/nodes.h"
 
+#include "range/protocol/request.h"
+#include "rpc/link/frame.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 
@@ -47,4 +49,27 @@ struct rpc_stream *node_dial_raw(struct rpc_client *client, const char *method,
         .wait_for_ready = true, .identity = identity, .to_node = to_node};
     *answer = (struct echo_answer){0};
     return rpc_client_open(client, method, &options, &echo_client_events, answer);
+}
+
+void node_send_get(struct rpc_stream *stream) {
+    struct slice key = SLICE_LITERAL("k");
+    struct buf frame = {0};
+    range_frame_begin(&frame);
+    range_request_encode(
+        &frame, &(struct range_request){
+                    .call_id = 1, .range_id = 1, .kind = RANGE_GET, .key_count = 1, .keys = &key});
+    cr_assert_eq(rpc_frame_send(stream, slice_from_buf(&frame)), STATUS_OK);
+    buf_done(&frame);
+}
+
+bool node_says_too_old(const struct echo_answer *answer) {
+    struct decoder frames, calls;
+    struct slice frame, call;
+    struct range_reply reply;
+    return rpc_frame_open(slice_from_buf(&answer->response), &frames) &&
+           rpc_frame_next(&frames, &frame) && range_frame_open(frame, &calls) == STATUS_OK &&
+           range_frame_next(&calls, &call) &&
+           range_reply_decode(call, NULL, NULL, &reply) == STATUS_OK && reply.call_id == 1 &&
+           reply.code == RANGE_REPLY_DENIED &&
+           memmem(reply.text.data, reply.text.len, "too old", 7);
 }

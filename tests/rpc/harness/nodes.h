@@ -28,5 +28,9 @@ void node_turn(struct rpc_loop *loop, uint64_t us);
 struct rpc_stream *node_dial_raw(struct rpc_client *client, const char *method,
                                  const struct rpc_identity *identity, uint64_t to_node,
                                  struct echo_answer *answer);
+/* Sends a frame with one read, on a stream of requests. */
+void node_send_get(struct rpc_stream *stream);
+/* Whether the last message denies that read because its router is too old. */
+bool node_says_too_old(const struct echo_answer *answer);
 
 #endif

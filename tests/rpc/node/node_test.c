@@ -429,6 +429,41 @@ Test(rpc_node, session_outlives_its_stream) {
     echo_answer_done(&answer);
 }
 
+/* The verdict follows the cluster version, also within a session. */
+Test(rpc_node, a_router_is_denied_once_the_cluster_is_newer) {
+    const struct {
+        uint32_t router, cluster;
+        bool is_denied, is_served;
+    } steps[] = {
+        {CLUSTER_VERSION_FIRST, CLUSTER_VERSION_UNKNOWN, .is_denied = true},
+        {CLUSTER_VERSION_FIRST, CLUSTER_VERSION_OLDEST, .is_denied = true},
+        {CLUSTER_VERSION_OLDEST, CLUSTER_VERSION_UNKNOWN},
+        {CLUSTER_VERSION_OLDEST, CLUSTER_VERSION_OLDEST, .is_served = true},
+        {CLUSTER_VERSION_OLDEST, CLUSTER_VERSION_NEWEST, .is_denied = true},
+        {CLUSTER_VERSION_NEWEST, CLUSTER_VERSION_UNKNOWN, .is_served = true},
+        {CLUSTER_VERSION_NEWEST, CLUSTER_VERSION_NEWEST, .is_served = true},
+    };
+    two.store.echo_requests = true;
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        const struct rpc_identity router = {NODE_CLUSTER, .relayed_version = steps[i].router};
+        struct rpc_client *client = rpc_client_new(loop, two.address);
+        struct echo_answer answer;
+        two.store.version = CLUSTER_VERSION_OLDEST;
+        struct rpc_stream *stream =
+            node_dial_raw(client, "/flotilla.v1.Node/Requests", &router, 2, &answer);
+        ECHO_WAIT(loop, answer.opened);
+        two.store.version = steps[i].cluster;
+        two.store.request_frames = 0;
+        node_send_get(stream);
+        ECHO_WAIT(loop, answer.messages == 1);
+        cr_assert_eq(two.store.request_frames, steps[i].is_served, "step %zu", i);
+        if (!steps[i].is_served)
+            cr_assert_eq(node_says_too_old(&answer), steps[i].is_denied, "step %zu", i);
+        rpc_client_free(client);
+        echo_answer_done(&answer);
+    }
+}
+
 /* A router that does not read its replies is cut off when the queue's bound is reached. */
 Test(rpc_node, router_that_does_not_read_is_cut_off) {
     struct rpc_identity router = {.cluster_id = NODE_CLUSTER};
@@ -451,7 +486,6 @@ Test(rpc_node, router_that_does_not_read_is_cut_off) {
     echo_answer_done(&answer);
 }
 
-/* A router of an older release fails reads whose answers are withheld. */
 Test(rpc_node, answers_are_withheld_only_from_a_session_that_is_nearly_full) {
     struct rpc_identity router = {.cluster_id = NODE_CLUSTER};
     struct rpc_client *client = rpc_client_new(loop, two.address);

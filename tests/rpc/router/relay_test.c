@@ -345,11 +345,17 @@ static void name_target(struct rpc_stream *stream, uint8_t version, uint64_t nod
     buf_done(&name);
 }
 
-static struct rpc_stream *dial_relay(struct rpc_client *caller, uint64_t node_id,
-                                     struct echo_answer *answer) {
-    struct rpc_stream *stream = node_dial_raw(caller, RELAY, &router_identity, 1, answer);
+static struct rpc_stream *dial_relay_as(struct rpc_client *caller,
+                                        const struct rpc_identity *identity, uint64_t node_id,
+                                        struct echo_answer *answer) {
+    struct rpc_stream *stream = node_dial_raw(caller, RELAY, identity, 1, answer);
     name_target(stream, 1, node_id);
     return stream;
+}
+
+static struct rpc_stream *dial_relay(struct rpc_client *caller, uint64_t node_id,
+                                     struct echo_answer *answer) {
+    return dial_relay_as(caller, &router_identity, node_id, answer);
 }
 
 static void assert_closed(struct echo_answer *answer, enum rpc_code code, const char *text) {
@@ -360,25 +366,18 @@ static void assert_closed(struct echo_answer *answer, enum rpc_code code, const 
     echo_answer_done(answer);
 }
 
-/* A released router cannot decode a reason, even if the node between can. */
-Test(rpc_relay, the_target_learns_whether_the_router_reads_reasons) {
+/* The node between is new, but must not vouch for the router. */
+Test(rpc_relay, the_target_learns_the_version_of_the_router) {
+    const struct rpc_identity old = {NODE_CLUSTER, .relayed_version = CLUSTER_VERSION_OLDEST};
     struct rpc_client *caller = rpc_client_new(loop, one.address);
-    struct late_answer present = {0}, released = {0};
     struct echo_answer answer;
-    lose_two();
-    two.store.on_requests = keep_first;
-    two.store.on_requests_ctx = &present;
-    ECHO_WAIT(loop, sent_to_two(SLICE_LITERAL("ahoy")));
-    ECHO_WAIT(loop, present.session);
-    two.store.on_requests_ctx = &released;
-    struct rpc_stream *stream = dial_relay(caller, 2, &answer);
+    introduce_all();
+    two.store.version = CLUSTER_VERSION_NEWEST;
+    struct rpc_stream *stream = dial_relay_as(caller, &old, 2, &answer);
     ECHO_WAIT(loop, answer.messages == 1);
-    cr_assert_eq(rpc_frame_send(stream, SLICE_LITERAL("ahoy")), STATUS_OK);
-    ECHO_WAIT(loop, released.session);
-    cr_expect(present.session->reads_reasons);
-    cr_expect_not(released.session->reads_reasons);
-    present.session->release(present.session);
-    released.session->release(released.session);
+    node_send_get(stream);
+    ECHO_WAIT(loop, answer.messages == 2 || two.store.request_frames > 0);
+    cr_assert(node_says_too_old(&answer));
     rpc_client_free(caller);
     echo_answer_done(&answer);
 }
