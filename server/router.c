@@ -193,7 +193,6 @@ static enum status begin(void *ctx, struct buf *error) {
     process->reporter = (struct rpc_router_reporter){
         .loop = process->daemon.loop,
         .placement = router_runtime_placement(process->runtime),
-        .router = process->daemon.router,
         .address = (const char *)process->daemon.address.data,
         .version = common_version(),
         .serves = serves,

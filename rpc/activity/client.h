@@ -1,7 +1,7 @@
 /* Asking one server's flotilla.v1.Activity. Threads: the loop thread.
  *
  * Each `done` comes exactly once, never before its call returns; before rpc_client_free returns at
- * the latest. UNIMPLEMENTED: an older server. */
+ * the latest. */
 #ifndef FLOTILLA_RPC_ACTIVITY_CLIENT_H
 #define FLOTILLA_RPC_ACTIVITY_CLIENT_H
 

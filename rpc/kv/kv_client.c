@@ -52,12 +52,6 @@ static void on_unary_done(void *ctx, const struct rpc_status *status, struct sli
     buf_done(&text);
 }
 
-static void on_first_ttl_done(void *ctx, const struct rpc_status *status, struct slice bytes) {
-    const struct pending *pending = ctx;
-    pending->client->takes_ttl |= status->code == RPC_OK;
-    on_unary_done(ctx, status, bytes);
-}
-
 static void on_looked_up(void *ctx, const struct rpc_status *status, struct slice bytes) {
     struct pending *pending = ctx;
     struct arena *arena = &pending->client->reply_arena;
@@ -69,12 +63,9 @@ static void on_looked_up(void *ctx, const struct rpc_status *status, struct slic
     reply.code = status->code;
     reply.reason = FLOTILLA__V1__REASON__REASON_NOT_WRITTEN;
     reply.retry_after_us = status->retry_after_us;
-    if (status->code == RPC_UNIMPLEMENTED) {
-        reply.code = RPC_INVALID_ARGUMENT;
-        buf_assign(&text, SLICE_LITERAL("this server cannot look up idempotency keys; upgrade it"));
-    } else if (status->code == RPC_OK &&
-               rpc_message_unpack_response(arena, &flotilla__v1__look_up_response__descriptor,
-                                           bytes, &text, &message) != STATUS_OK) {
+    if (status->code == RPC_OK &&
+        rpc_message_unpack_response(arena, &flotilla__v1__look_up_response__descriptor, bytes,
+                                    &text, &message) != STATUS_OK) {
         reply.code = RPC_UNAVAILABLE;
     }
     reply.text = buf_text(&text);
@@ -312,12 +303,9 @@ void kv_client_submit_via(struct kv_client *home, struct kv_client *via,
     pending->is_write = request->op == ROUTER_WRITE;
     pending->repeatable =
         !pending->is_write || request->once || request->command->request_id.len > 0;
-    /* At a ttl, an older server would end the pipe of all calls. */
-    const bool tries_ttl = pending->is_write && !home->takes_ttl &&
-                           txn_ops_have_ttl(request->command->ops, request->command->op_count);
-    if (home->unary || tries_ttl)
+    if (home->unary)
         call_unary(pending, kv_method_of(call.request_case)->path, kv_call_message(&call),
-                   deadline_us - now_us, tries_ttl ? on_first_ttl_done : on_unary_done);
+                   deadline_us - now_us, on_unary_done);
     else
         kv_pending_enqueue(via, pending, now_us);
 }

@@ -158,8 +158,6 @@ kv_lease_from_proto(struct arena *arena, const Flotilla__V1__LeaseResponse *in, 
     answer->list = ARENA_NEW_ARRAY(arena, struct kv_lease, in->n_list);
     for (size_t i = 0; i < in->n_list; i++)
         if (!read_lease(arena, in->list[i], &answer->list[i], error)) return NULL;
-    if (in->resume_id == 0 && in->n_list > 0) /* a server of release 0.4.0 does not tell it */
-        answer->resume_id = in->list[in->n_list - 1]->id;
     if (!in->write) return answer;
     Flotilla__V1__PipeReply written = FLOTILLA__V1__PIPE_REPLY__INIT;
     written.response_case = FLOTILLA__V1__PIPE_REPLY__RESPONSE_WRITE;

@@ -29,16 +29,6 @@ static void fail(struct rpc_call *call, const struct router_reply *reply) {
     arena_done(&arena);
 }
 
-/* False: the call has been refused. */
-static bool check_version(const struct kv_backend *backend, struct rpc_call *call) {
-    struct buf error = {0};
-    enum router_code code = router_check_feature(backend->router, FEATURE_SPAN_QUESTIONS, &error);
-    if (code != ROUTER_OK)
-        fail(call, &(struct router_reply){.code = code, .text = slice_from_buf(&error)});
-    buf_done(&error);
-    return code == ROUTER_OK;
-}
-
 static uint64_t deadline_of(const struct kv_backend *backend, const struct rpc_call *call) {
     const uint64_t timeout_us = kv_call_timeout_us(call);
     return rpc_loop_now_us(backend->loop) + (timeout_us > 0 ? timeout_us : TIMEOUT_US_DEFAULT);
@@ -63,7 +53,7 @@ void kv_serve_count(const struct kv_backend *backend, struct rpc_call *call, str
     struct arena arena = {0};
     const Flotilla__V1__CountRequest *asked =
         unpack(call, &flotilla__v1__count_request__descriptor, bytes, &arena);
-    if (asked && check_version(backend, call)) {
+    if (asked) {
         const struct kv_caller caller = kv_caller_of_call(backend, call);
         struct router_request request = router_count_request(
             rpc_slice_from_bytes(asked->start), rpc_slice_from_bytes(asked->end), asked->at);
@@ -147,7 +137,7 @@ void kv_serve_estimate(const struct kv_backend *backend, struct rpc_call *rpc, s
     struct arena arena = {0};
     const Flotilla__V1__EstimateRequest *asked =
         unpack(rpc, &flotilla__v1__estimate_request__descriptor, bytes, &arena);
-    if (asked && check_version(backend, rpc)) {
+    if (asked) {
         struct sample_call *call = sample_call_new(backend, rpc);
         call->answer = answer_estimate;
         router_span_sample_init(&call->sample, rpc_slice_from_bytes(asked->start),
@@ -175,7 +165,7 @@ void kv_serve_split_keys(const struct kv_backend *backend, struct rpc_call *rpc,
     struct buf error = {0};
     if (asked && !router_check_parts(asked->parts, &error)) {
         rpc_call_fail(rpc, RPC_INVALID_ARGUMENT, "%s", buf_text(&error));
-    } else if (asked && check_version(backend, rpc)) {
+    } else if (asked) {
         struct sample_call *call = sample_call_new(backend, rpc);
         call->answer = answer_split_keys;
         call->range_parts = asked->at_ranges ? asked->parts : 0;
@@ -203,8 +193,7 @@ static void on_dated(void *ctx, const struct router_reply *reply) {
 void kv_serve_current_version(const struct kv_backend *backend, struct rpc_call *call,
                               struct slice bytes) {
     struct arena arena = {0};
-    if (unpack(call, &flotilla__v1__current_version_request__descriptor, bytes, &arena) &&
-        check_version(backend, call)) {
+    if (unpack(call, &flotilla__v1__current_version_request__descriptor, bytes, &arena)) {
         const struct kv_caller caller = kv_caller_of_call(backend, call);
         struct router_request request = router_current_version_request();
         request.deadline_us = deadline_of(backend, call);

@@ -17,19 +17,16 @@ struct role_service {
     size_t waiting_count, waiting_cap;
 };
 
-/* A standby needs a continuous backup, so a primary that has one has such a hold. From cluster
- * version 9 on, its role also keeps a backup's id when the hold is gone. */
+/* A standby needs a continuous backup, so a primary that has one has such a hold. Its role
+ * also keeps a backup's id when the hold is gone. */
 static bool is_unproven(const struct control_reply *reply) {
-    return reply->status == STATUS_OK &&
-           feature_is_on(FEATURE_CLOSED_SITES, reply->facts.cluster_version) &&
-           reply->role.role == CLUSTER_PRIMARY && reply->role.backup_id == 0 &&
-           reply->hold_count == 0 && !reply->facts.restoring;
+    return reply->status == STATUS_OK && reply->role.role == CLUSTER_PRIMARY &&
+           reply->role.backup_id == 0 && reply->hold_count == 0 && !reply->facts.restoring;
 }
 
-/* A cluster that is too old for standbys was never promoted. */
 static void on_role(void *ctx, const struct control_reply *reply) {
     struct role_service *service = ctx;
-    const bool is_known = reply->status == STATUS_OK || reply->status == STATUS_UNSUPPORTED;
+    const bool is_known = reply->status == STATUS_OK;
     service->answer.drill = reply->facts.restore_id == CONTROL_RESTORE_DRILL;
     service->answer.promoted_at = service->answer.drill ? 0 : reply->role.promoted_ts;
     service->answer.switched = reply->role.role == CLUSTER_PRIMARY && reply->role.is_planned;

@@ -9,7 +9,7 @@
 
 #define REDIAL_US_MIN 100000u
 #define REDIAL_US_MAX 2000000u
-/* An idle watch hears of its progress every 10 s at least, or 16 s in an upgrade from 0.1.0. */
+/* An idle watch hears of its progress every 10 s at least. */
 #define PATIENCE_S 18u
 
 /* The last version that was told of a key, since the progress that a new call would go on from. */

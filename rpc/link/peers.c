@@ -156,7 +156,7 @@ static enum rpc_dialling dialling_of(const struct rpc_peers *peers) {
 static bool is_dialled_for_good(const struct rpc_peer *peer) {
     enum rpc_dialling dialling = dialling_of(peer->peers);
     bool higher = peer_id(peer) > peer->peers->identity.node_id;
-    return dialling == RPC_DIAL_ALL || (dialling != RPC_DIAL_NEEDED && higher);
+    return dialling == RPC_DIAL_ALL || (dialling == RPC_DIAL_HIGHER_NEEDED && higher);
 }
 
 /* Dials, where dialling is ours to do and possible. All kinds are dialled together, so that a
@@ -217,8 +217,7 @@ static void dial_needed(struct rpc_task *task) {
     }
     for (struct idmap_node *at = NULL; (at = idmap_next(&peers->map, at)) != NULL;) {
         struct rpc_peer *peer = CONTAINER_OF(at, struct rpc_peer, map_node);
-        if (atomic_exchange(&peer->needed, false) && peers->started)
-            dial(peer, dialling_of(peers) != RPC_DIAL_HIGHER);
+        if (atomic_exchange(&peer->needed, false) && peers->started) dial(peer, true);
     }
 }
 

@@ -30,10 +30,8 @@
 enum rpc_channel_kind { RPC_CHANNEL_RAFT, RPC_CHANNEL_SNAPSHOT };
 #define RPC_CHANNEL_KINDS 2
 
-/* Nodes before cluster version 6 refuse a stream from a higher id. */
 enum rpc_dialling {
-    RPC_DIAL_HIGHER,        /* every peer with a higher id, for good */
-    RPC_DIAL_HIGHER_NEEDED, /* those, and any other when a frame finds no stream */
+    RPC_DIAL_HIGHER_NEEDED, /* higher ids for good, others when a frame finds no stream */
     RPC_DIAL_NEEDED,        /* only then, and the links to a peer are closed when it is not used */
     RPC_DIAL_ALL,           /* every peer, for good */
 };

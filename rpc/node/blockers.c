@@ -69,7 +69,7 @@ static const struct rpc_blocked *follow(const struct idmap *by_waiter,
 }
 
 /* Each wait of a line tells that line's length, so only the first counts. Redacted keys look
- * alike; their lengths may still tell two lines apart. An older node tells no length. */
+ * alike; their lengths may still tell two lines apart. */
 static uint64_t count_once(struct idmap *lines, struct rpc_blocked *wait) {
     const struct rpc_blocker *holder = &wait->holder;
     if (holder->waiting <= 1) return 1;

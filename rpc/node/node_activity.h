@@ -22,13 +22,13 @@ struct rpc_node_activity {
     struct range_activity store;                 /* its times are on the asker's clock */
     bool tells_waits;                            /* an older node does not */
     struct rpc_lock_waits waits;                 /* at this moment; not redacted */
-    struct rpc_client_writes client_writes;      /* none, of an older node */
+    struct rpc_client_writes client_writes;
 };
 
 /* Before the server starts. */
 void rpc_node_serve_activity(struct rpc_node *node);
 
-/* `activity` is NULL unless the code is OK, and borrowed. UNIMPLEMENTED: an older node. */
+/* `activity` is NULL unless the code is OK, and borrowed. */
 typedef void rpc_node_activity_fn(void *ctx, const struct rpc_status *status,
                                   const struct rpc_node_activity *activity);
 /* Another node than `whom` refuses. The callback comes exactly once, never before this returns;

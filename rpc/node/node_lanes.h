@@ -10,7 +10,6 @@ struct rpc_node_lanes;
 
 struct rpc_node_lanes *rpc_node_lanes_new(struct rpc_peers *peers);
 void rpc_node_lanes_free(struct rpc_node_lanes *all); /* nobody sends any more */
-/* From cluster version 6 only. */
 void rpc_node_lanes_send(struct rpc_node_lanes *all, uint64_t to_node, struct slice frame);
 /* Any frame of a Raft stream; returns as range_store_raft_frame. */
 enum status rpc_node_lanes_receive(struct rpc_node_lanes *all, struct range_store *store,

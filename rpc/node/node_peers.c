@@ -21,8 +21,6 @@ static void unreachable(void *ctx, uint64_t peer) {
 
 static enum rpc_dialling dialling(void *ctx) {
     struct rpc_node *node = ctx;
-    struct range_store *store = atomic_load(&node->store);
-    if (!store || !range_store_has(store, FEATURE_FEW_PEERS)) return RPC_DIAL_HIGHER;
     return node->keeps_streams ? RPC_DIAL_HIGHER_NEEDED : RPC_DIAL_NEEDED;
 }
 

@@ -7,12 +7,7 @@
 #include "rpc/node/node_internal.h"
 
 static void send_raft(void *ctx, uint64_t to_node, struct slice frame) {
-    struct rpc_node *node = ctx;
-    struct range_store *store = atomic_load(&node->store);
-    if (store && range_store_has(store, FEATURE_LANES))
-        rpc_node_lanes_send(node->lanes, to_node, frame);
-    else
-        rpc_peers_send(&node->peers, to_node, RPC_CHANNEL_RAFT, frame);
+    rpc_node_lanes_send(((struct rpc_node *)ctx)->lanes, to_node, frame);
 }
 
 static void send_snapshot(void *ctx, uint64_t to_node, struct slice frame) {

@@ -39,7 +39,7 @@ struct rpc_node_status {
     uint32_t peer_count, replica_count; /* 0 when brief */
     const struct rpc_node_peer *peers;
     const struct rpc_node_replica *replicas;
-    uint32_t lock_wait_count; /* when brief, 0 from release 0.4.0 and older */
+    uint32_t lock_wait_count;
     const struct range_contention *lock_waits;
     struct budget budget;       /* without rest_bytes; zero from a release that has none */
     uint64_t client_used_bytes; /* of the budget's client_bytes */

@@ -43,7 +43,7 @@ void rpc_console_serve_node(struct rpc_server *server, struct rpc_console_servic
 void rpc_console_serve_data(struct rpc_server *server, struct rpc_console_service *service);
 
 /* The callback comes exactly once, never before this returns; before rpc_client_free returns at
- * the latest. UNIMPLEMENTED: an older member. */
+ * the latest. */
 void rpc_console_ask(struct rpc_client *client, const struct rpc_console_query *query,
                      uint64_t timeout_us, rpc_console_answer_fn *done, void *ctx);
 /* Likewise, for a forwarded query to a node. */

@@ -1,5 +1,5 @@
 /* flotilla.v1.Placement/ReportGateway: an etcd gateway says where it is, and learns of the others
- * and of the size of the data. From cluster version 6. Threads: the loop thread. */
+ * and of the size of the data. Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_PLACEMENT_GATEWAY_REPORT_H
 #define FLOTILLA_RPC_PLACEMENT_GATEWAY_REPORT_H
 

@@ -77,10 +77,9 @@ static enum placement_verdict on_begun(void *ctx, enum status status, struct sli
         status = placement_client_read(&arena, &flotilla__v1__begin_change_response__descriptor,
                                        response, &message, &text);
     enum placement_verdict verdict = PLACEMENT_DONE;
-    /* While a member lacks the method, the cluster's version takes no ids. */
-    if (status == STATUS_OK || status == STATUS_UNSUPPORTED) {
+    if (status == STATUS_OK) {
         const Flotilla__V1__BeginChangeResponse *begun = (const void *)message;
-        take_new_id(change, begun ? begun->since : 0);
+        take_new_id(change, begun->since);
         send_change(change);
     } else {
         verdict = change->answer(change->ctx, status, text, SLICE_EMPTY, last);

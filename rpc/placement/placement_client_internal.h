@@ -153,7 +153,6 @@ struct placement_probe {
 };
 
 struct placement_distances {
-    bool understood;     /* the cluster's version lets heartbeats tell them */
     uint64_t timestamps; /* granted of late; it decays with each probe */
     struct rpc_timer timer;
     struct placement_probe probes[PLACEMENT_CLIENT_MEMBERS_MAX];

@@ -16,9 +16,8 @@ static uint64_t timestamps_per_s(const struct placement_distances *distances) {
     return distances->timestamps * 1000000 / ((uint64_t)RATE_PROBES * PROBE_EVERY_US);
 }
 
-/* An older placement refuses a heartbeat that has fields which it does not know. */
 static bool is_wanted(const struct placement_client *client) {
-    return client->distances.understood && placement_client_choices(client) > 1 &&
+    return placement_client_choices(client) > 1 &&
            timestamps_per_s(&client->distances) >= RATE_PER_S_MIN;
 }
 

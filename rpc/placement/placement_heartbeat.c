@@ -153,20 +153,13 @@ static void report_range(void *ctx, const struct range_status *status) {
     report->writes_per_s = status->writes_per_s;
     report->reads_per_s = status->reads_per_s;
     report->hot_key = status->hot_key;
-    /* Until then placement may be of a release that refuses a heartbeat with these fields. */
-    if (range_store_has(heartbeats->node.store, FEATURE_SIZE_REPORTS)) {
-        report->oversized = status->oversized;
-        report->merge_bytes_max = status->merge_bytes_max;
-        add_partners(&list->arena, status, report);
-    }
-    if (range_store_has(heartbeats->node.store, FEATURE_WORK_REPORTS)) {
-        report->extra_writes_per_s = status->extra_writes_per_s;
-        report->extra_reads_per_s = status->extra_reads_per_s;
-    }
-    if (status->kept_whole && range_store_has(heartbeats->node.store, FEATURE_SPLIT_COSTS)) {
-        report->kept_whole = true;
-        report->worker_saturated = status->worker_saturated;
-    }
+    report->oversized = status->oversized;
+    report->merge_bytes_max = status->merge_bytes_max;
+    add_partners(&list->arena, status, report);
+    report->extra_writes_per_s = status->extra_writes_per_s;
+    report->extra_reads_per_s = status->extra_reads_per_s;
+    report->kept_whole = status->kept_whole;
+    report->worker_saturated = status->kept_whole && status->worker_saturated;
     report->compared_ms = status->compared.at_ms;
     report->damaged_ms = status->compared.damaged_ms;
     report->unreadable_node = status->compared.unreadable_node;
@@ -208,14 +201,12 @@ static void add_disk(struct placement_heartbeats *heartbeats,
 }
 
 static void add_history(const struct range_store *store, Flotilla__V1__HeartbeatRequest *request) {
-    if (!range_store_has(store, FEATURE_BACKUPS)) return;
     request->retention_ms = range_store_settings(store).retention_ms;
     request->restore_phase = range_store_restore_phase(store);
 }
 
 static void add_stalls(struct range_store *store, struct arena *arena,
                        Flotilla__V1__HeartbeatRequest *request) {
-    if (!range_store_has(store, FEATURE_FITNESS)) return;
     const struct stalls stalls = range_store_stalls(store);
     placement_stalls_to_proto(arena, &stalls, request);
 }
@@ -264,7 +255,6 @@ static struct service_work measure_work(struct placement_heartbeats *heartbeats)
 static void add_service(struct placement_heartbeats *heartbeats,
                         const struct service_symptoms *service,
                         Flotilla__V1__HeartbeatRequest *request) {
-    if (!range_store_has(heartbeats->node.store, FEATURE_SERVICE_REPORTS)) return;
     const struct service_work work = measure_work(heartbeats);
     request->backlog_percent = service->backlog_percent;
     request->disk_wait_us = service->disk_wait_us;
@@ -279,7 +269,6 @@ static void add_symptoms(struct report_list *list, Flotilla__V1__HeartbeatReques
     struct range_store *store = list->heartbeats->node.store;
     struct range_symptoms symptoms;
     range_store_symptoms(store, &symptoms);
-    if (!range_store_has(store, FEATURE_FITNESS)) return;
     add_service(list->heartbeats, &symptoms.service, request);
     request->full = symptoms.full;
     request->unapplied_entries = at_most_u32(list->unapplied_entries);
@@ -293,9 +282,7 @@ static void add_symptoms(struct report_list *list, Flotilla__V1__HeartbeatReques
     }
 }
 
-/* These fields came with the same cluster version as the reports of plaintext. */
 static void add_workers(struct range_store *store, Flotilla__V1__HeartbeatRequest *request) {
-    if (!range_store_has(store, FEATURE_WORKER_REPORTS)) return;
     request->workers = range_store_worker_count(store);
     request->split_operations_per_s = range_store_split_operations_per_s(store);
 }
@@ -315,12 +302,10 @@ static void measure_cpu(struct placement_heartbeats *heartbeats) {
 
 static void add_usage(struct placement_heartbeats *heartbeats,
                       Flotilla__V1__HeartbeatRequest *request) {
-    if (!range_store_has(heartbeats->node.store, FEATURE_SPLIT_COSTS)) return;
     measure_cpu(heartbeats);
     request->cpu_percent = heartbeats->cpu.percent;
     request->idle_workers = range_store_idle_workers(heartbeats->node.store);
-    if (range_store_has(heartbeats->node.store, FEATURE_SERVICE_REPORTS))
-        request->processor_millis = heartbeats->cpu.millis;
+    request->processor_millis = heartbeats->cpu.millis;
 }
 
 static enum placement_verdict on_answer(void *ctx, enum status status, struct slice text,
@@ -466,15 +451,6 @@ static void obey(struct range_store *store, const Flotilla__V1__HeartbeatRespons
     }
 }
 
-/* A placement of an older release tells no permitted point, and grants no holds. */
-static void follow_history(struct range_store *store,
-                           const Flotilla__V1__HeartbeatResponse *response) {
-    bool none_yet =
-        !response->permitted_ts && feature_is_on(FEATURE_BACKUPS, response->range_version);
-    range_store_set_phase(store, PLACEMENT_PHASE_OF(response));
-    range_store_hold_history(store, none_yet ? RANGE_HISTORY_ALL : response->permitted_ts);
-}
-
 static void follow_role_copy(struct placement_client *client,
                              const Flotilla__V1__HeartbeatResponse *response) {
     const struct placement_client_node *node = &client->heartbeats.node;
@@ -491,11 +467,7 @@ static void follow_role_copy(struct placement_client *client,
 
 static void follow_settings(const struct placement_client_node *node,
                             const Flotilla__V1__HeartbeatResponse *response) {
-    struct buf list = buf_from_slice(rpc_slice_from_bytes(response->settings));
-    if (response->spreading) /* cluster version 6 has no list */
-        settings_list_add(&list, SLICE_LITERAL(SETTING_SPREAD_LEASES), SLICE_LITERAL("on"));
-    range_store_set_settings(node->store, slice_from_buf(&list));
-    buf_done(&list);
+    range_store_set_settings(node->store, rpc_slice_from_bytes(response->settings));
     if (node->settings_heard) node->settings_heard(node->ctx);
 }
 
@@ -522,13 +494,14 @@ static void follow_answer(struct placement_client *client,
     if (response->want_complete) heartbeats->want_complete = true;
     if (heartbeats->more && !heartbeats->left) heartbeats->again = true;
     follow_settings(&heartbeats->node, response); /* before anything lets the store forget */
-    follow_history(heartbeats->node.store, response);
+    range_store_set_phase(heartbeats->node.store, PLACEMENT_PHASE_OF(response));
+    range_store_hold_history(heartbeats->node.store,
+                             response->permitted_ts ? response->permitted_ts : RANGE_HISTORY_ALL);
     follow_role_copy(client, response);
     follow_verdict(heartbeats->node.store, response);
     range_store_set_version(heartbeats->node.store, response->range_version);
     range_store_set_informed(heartbeats->node.store);
-    follow_addresses(client, response); /* the version says which of them are dialled */
-    client->distances.understood = feature_is_on(FEATURE_DISTANCE_REPORTS, response->range_version);
+    follow_addresses(client, response);
     if (response->all_current) range_store_all_current(heartbeats->node.store);
     range_store_give_ids(heartbeats->node.store, response->range_ids_first,
                          response->range_ids_count);

@@ -53,7 +53,6 @@ struct cluster_phase placement_client_copied_phase(const struct placement_client
     return in.failed ? (struct cluster_phase){0} : phase;
 }
 
-/* A placement that was restored from before the upgrade cannot adopt the copy. */
 struct cluster_phase placement_client_phase(const struct placement_client *client) {
     const struct cluster_phase copied = placement_client_copied_phase(client);
     return copied.number > client->phase.number ? copied : client->phase;

@@ -4,7 +4,6 @@
 
 #include "base/telemetry/process.h"
 #include "router/metrics.h"
-#include "router/router.h"
 #include "rpc/activity/table.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
@@ -15,8 +14,6 @@
 #define METHOD PLACEMENT_METHOD("ReportRouter")
 #define PAUSE_US 1000000u
 #define LEAVE_US 250000U /* for which the last report may hold up a stop */
-/* An older member counts each report as a refused call. */
-#define SKIPPED_FOR_OLDER_MEMBER 30u
 
 /* ---- at a router ---- */
 
@@ -33,7 +30,6 @@ static struct rpc_router_counts totals_now(struct process_usage usage) {
 /* The router's own calls report any other trouble with placement. */
 static void answered(void *ctx, const struct rpc_status *status, struct slice response) {
     struct rpc_router_reporter *reporter = ctx;
-    if (status->code == RPC_UNIMPLEMENTED) reporter->reports_to_skip = SKIPPED_FOR_OLDER_MEMBER;
     struct rpc_status seen = *status;
     struct arena arena = {0};
     const Flotilla__V1__ReportRouterResponse *answer = rpc_response_unpack(
@@ -54,19 +50,15 @@ static void describe(const struct rpc_router_reporter *reporter,
     request->serves = reporter->serves(reporter->ctx);
     request->insecure = atomic_load(&metric_rpc_insecure.value) != 0;
     request->streams = (uint64_t)atomic_load(&metric_rpc_server_streams_open.value);
-    if (!router_has(reporter->router, FEATURE_ROUTER_REPORTS)) return;
     request->certificate_expiry_s =
         (uint64_t)atomic_load(&metric_rpc_tls_certificate_expiry_s.value);
     request->has_stopped = reporter->left != NULL;
 }
 
-/* Empty while a member may refuse the field. Such writes are dropped, like a report that is lost.
- */
 static ProtobufCBinaryData take_client_writes(const struct rpc_router_reporter *reporter,
                                               struct arena *arena) {
     const Flotilla__V1__ClientWrites *writes =
         rpc_client_writes_take(arena, rpc_loop_now_us(reporter->loop));
-    if (!router_has(reporter->router, FEATURE_ACTIVITY)) return (ProtobufCBinaryData){0};
     uint8_t *packed = arena_alloc(arena, protobuf_c_message_get_packed_size(&writes->base));
     return (ProtobufCBinaryData){protobuf_c_message_pack(&writes->base, packed), packed};
 }
@@ -101,10 +93,7 @@ static void send_report(struct rpc_router_reporter *reporter, uint64_t timeout_u
 
 static void fire(struct rpc_timer *timer) {
     struct rpc_router_reporter *reporter = CONTAINER_OF(timer, struct rpc_router_reporter, timer);
-    if (reporter->reports_to_skip > 0)
-        reporter->reports_to_skip--;
-    else
-        send_report(reporter, PAUSE_US, answered);
+    send_report(reporter, PAUSE_US, answered);
     rpc_timer_start(reporter->loop, timer, rpc_loop_now_us(reporter->loop) + PAUSE_US);
 }
 
@@ -123,10 +112,7 @@ void rpc_router_reporter_hasten(struct rpc_router_reporter *reporter) {
 void rpc_router_reporter_leave(struct rpc_router_reporter *reporter, void (*left)(void *ctx)) {
     rpc_router_reporter_stop(reporter);
     reporter->left = left;
-    if (router_has(reporter->router, FEATURE_ROUTER_REPORTS))
-        send_report(reporter, LEAVE_US, last_answered);
-    else
-        left(reporter->ctx);
+    send_report(reporter, LEAVE_US, last_answered);
 }
 
 void rpc_router_reporter_stop(struct rpc_router_reporter *reporter) {

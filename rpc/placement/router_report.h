@@ -10,7 +10,6 @@
 #include "rpc/grpc/server/timing.h"
 
 struct placement_client;
-struct router;
 
 struct rpc_router_counts {
     uint64_t elapsed_us, processor_us;
@@ -24,14 +23,12 @@ struct rpc_router_counts {
 struct rpc_router_reporter {
     struct rpc_loop *loop;
     struct placement_client *placement; /* the router's own, which follows the leader */
-    const struct router *router;        /* of this loop; it knows the cluster version */
     const char *address, *version;
     bool (*serves)(void *ctx);
     void *ctx;
 
     struct rpc_timer timer;
     uint64_t started_us;
-    uint32_t reports_to_skip;
     void (*left)(void *ctx);       /* not NULL: the last report has been sent */
     struct rpc_router_counts told; /* totals as of the last report */
 };
@@ -41,7 +38,7 @@ void rpc_router_reporter_start(struct rpc_router_reporter *reporter);
 /* Sends the next report now, so that a router is known as soon as it serves. Only between the start
  * and the leave does this do anything. */
 void rpc_router_reporter_hasten(struct rpc_router_reporter *reporter);
-/* Tells placement that the router has stopped. Calls `left` with `ctx`, now or within a moment. */
+/* Tells placement that the router has stopped. Calls `left` with `ctx`, within a moment. */
 void rpc_router_reporter_leave(struct rpc_router_reporter *reporter, void (*left)(void *ctx));
 /* A zeroed one is fine. */
 void rpc_router_reporter_stop(struct rpc_router_reporter *reporter);
@@ -56,7 +53,7 @@ struct rpc_router_report {
     uint64_t uptime_ms, streams;
     uint64_t memory_bytes;                  /* resident; 0: not known */
     struct rpc_router_counts counts;        /* since the report before; some time has elapsed */
-    struct rpc_client_writes client_writes; /* likewise; none before cluster version 8 */
+    struct rpc_client_writes client_writes; /* likewise */
     uint64_t certificate_expiry_s;          /* Unix time; 0: not known */
     bool has_stopped;
 };

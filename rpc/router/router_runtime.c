@@ -60,7 +60,6 @@ static void tell_unmapped(const struct router_runtime *runtime) {
 static void hear_cluster(struct router_runtime *runtime, const struct placement_client_map *map) {
     router_set_cluster_version(runtime->router, map->cluster_version);
     router_set_unfit_nodes(runtime->router, &map->unfit);
-    if (!feature_is_on(FEATURE_PLAINTEXT_REPORTS, map->cluster_version)) return;
     const struct router_plaintext_leases leases = {
         .absent_until_us = map->asked_us + (map->tls_only_ms * UINT64_C(1000)),
         .allowed_until_us = map->asked_us + (PLACEMENT_PLAINTEXT_PERMIT_MS * UINT64_C(1000))};
@@ -186,9 +185,7 @@ static void scan_timer_fired(struct rpc_timer *timer) {
 
 static void scanned(void *ctx, const struct router_scan_page *page) {
     struct router_runtime *runtime = ctx;
-    if (!runtime->scan_holds.router_id && router_has(runtime->router, FEATURE_UPTIME_HOLDS))
-        runtime->scan_holds.router_id = prng_seed_from_system();
-    if (!runtime->config.has_own_hold && router_has(runtime->router, FEATURE_LONG_SCANS) &&
+    if (!runtime->config.has_own_hold &&
         rpc_scan_holds_note_page(&runtime->scan_holds, page, rpc_loop_now_us(runtime->loop)))
         scan_timer_fired(&runtime->scan_timer);
 }
@@ -261,8 +258,7 @@ static void members_timer_fired(struct rpc_timer *timer) {
         placement_poll_query((struct placement_poll){.newest_version = CLUSTER_VERSION_NEWEST,
                                                      .known_version = runtime->told_version,
                                                      .program = slice_from_buf(&program)});
-    poll.without_nodes =
-        !runtime->owns_placement && router_has(runtime->router, FEATURE_PLAINTEXT_REPORTS);
+    poll.without_nodes = !runtime->owns_placement;
     runtime->is_polling = true;
     placement_client_ranges(runtime->placement, &poll, members_came, runtime);
     buf_done(&program);
@@ -292,6 +288,7 @@ enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtim
     rpc_node_client_set_router(runtime->nodes, runtime->router);
     runtime->scan_holds.ask = ask_for_scan_hold;
     runtime->scan_holds.ctx = runtime;
+    runtime->scan_holds.router_id = prng_seed_from_system();
     runtime->scan_timer.fire = scan_timer_fired;
     runtime->first_timer.fire = first_timer_fired;
     runtime->first_pause_us = FIRST_MAP_PAUSE_US_MIN;

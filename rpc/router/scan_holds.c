@@ -26,7 +26,7 @@ static void ask(const struct rpc_scan_holds *holds, struct rpc_scan_hold_slot *s
                                                      .owner = 1, /* all routers renew it alike */
                                                      .ts = slot->version,
                                                      .progress_ts = slot->open ? 0 : slot->version,
-                                                     .note = holds->router_id ? id : SLICE_EMPTY,
+                                                     .note = id,
                                                      .tenant = user}};
     slot->due_us = now_us + PAUSE_US;
     slot->is_owed = false;

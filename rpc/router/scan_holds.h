@@ -24,7 +24,7 @@
 struct rpc_scan_holds {
     void (*ask)(void *ctx, const struct control_request *request); /* of placement; borrowed */
     void *ctx;
-    uint64_t router_id; /* random; 0 before cluster version 9 */
+    uint64_t router_id; /* random */
     /* The greatest lead of a version's time over the loop's clock. It tells a version's age. */
     int64_t lead_ms;
     struct rpc_scan_hold_slot {

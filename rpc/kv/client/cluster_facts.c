@@ -4,7 +4,6 @@
 #include "rpc/kv/kv_messages.h"
 #include "rpc/link/failover.h"
 
-#define LAST_UNTOLD_VERSION 7U
 #define ATTEMPT_US UINT64_C(3000000)
 #define PAUSE_US 100000U
 
@@ -22,10 +21,8 @@ static void on_answer(void *ctx, const struct rpc_status *ended, struct slice by
     const Flotilla__V1__RoleResponse *role =
         rpc_response_unpack(&status, &arena, &flotilla__v1__role_response__descriptor, bytes);
     question->has_ended = true;
-    if (role && role->cluster_version > 0)
+    if (role)
         question->facts = (struct kv_cluster_facts){role->cluster_version, role->reached};
-    else if (role || status.code == RPC_UNIMPLEMENTED)
-        question->facts.version = LAST_UNTOLD_VERSION;
     else
         question->verdict = rpc_failover_end(question->servers, &status);
     arena_done(&arena);

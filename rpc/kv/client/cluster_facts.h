@@ -7,8 +7,8 @@
 #include "rpc/grpc/loop.h"
 
 struct kv_cluster_facts {
-    uint32_t version;    /* 7 if the server is of release 0.4.0 or older */
-    uint64_t reached_ts; /* the oracle has issued it; 0 from such a server */
+    uint32_t version;
+    uint64_t reached_ts; /* the oracle has issued it */
 };
 
 /* Asks the routers or nodes at these comma-separated addresses, and runs the loop meanwhile.

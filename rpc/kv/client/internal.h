@@ -58,8 +58,7 @@ struct kv_client {
     struct rpc_client *channel;   /* for unary calls; with a pipe, from its first look-up on */
     struct rpc_failover *routers; /* for the pipe */
     bool unary, fail_fast, once;
-    bool joins;     /* it is offered UnaryCalls, which like guests never wait for a pipe */
-    bool takes_ttl; /* a server has answered a write with a ttl */
+    bool joins; /* it is offered UnaryCalls, which like guests never wait for a pipe */
     enum rpc_hints hints;
     const struct kv_client_events *events;
     void *events_ctx;

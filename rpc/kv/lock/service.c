@@ -200,23 +200,13 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
                                                     .on_stopping = on_stopping,
                                                     .on_close = on_close};
     const struct lock_service *service = ctx;
-    struct buf error = {0};
-    enum router_code code =
-        *service->ready ? router_check_feature(service->backend->router, FEATURE_LOCK_LINES, &error)
-                        : ROUTER_OK;
     if (!*service->ready) {
         rpc_stream_refuse_status(stream, &kv_not_ready);
-    } else if (code == ROUTER_UNAVAILABLE) {
-        rpc_stream_refuse(stream, RPC_UNAVAILABLE, "%s", buf_text(&error));
-    } else if (code != ROUTER_OK) {
-        buf_printf(&error, "; or take the key with WriteWithLease");
-        rpc_stream_refuse(stream, RPC_UNIMPLEMENTED, "%s", buf_text(&error));
-    } else {
-        struct lock_call *call = MEMORY_NEW(struct lock_call);
-        *call = (struct lock_call){service->backend, stream, .timer.fire = on_timer};
-        rpc_stream_accept(stream, &events, call);
+        return;
     }
-    buf_done(&error);
+    struct lock_call *call = MEMORY_NEW(struct lock_call);
+    *call = (struct lock_call){service->backend, stream, .timer.fire = on_timer};
+    rpc_stream_accept(stream, &events, call);
 }
 
 struct lock_service *lock_service_new(const struct kv_backend *backend, const bool *ready) {

@@ -76,7 +76,6 @@ static void send_until_heard(struct node *from, struct node *to) {
 
 /* Either node dials when it has a frame for the other, and the answers need no second stream. */
 Test(rpc_node, streams_are_dialled_when_needed_and_closed_when_unused) {
-    one.store.version = two.store.version = 6;
     node_introduce(&one, &two);
     for (int round = 0; round < 2; round++) {
         struct node *from = round ? &one : &two, *to = round ? &two : &one;
@@ -93,24 +92,7 @@ Test(rpc_node, streams_are_dialled_when_needed_and_closed_when_unused) {
     }
 }
 
-/* Release 0.2.0 refuses a higher id, and waits for the streams of the lower ones. */
-Test(rpc_node, before_cluster_version_6_only_the_lower_id_dials_and_for_good) {
-    one.store.version = two.store.version = 5;
-    rpc_node_set_address(two.rpc, one.id, one.address, 0);
-    two.transport->send_raft(two.transport->ctx, one.id, SLICE_LITERAL("hi"));
-    ECHO_WAIT(loop, !peer_of(&two, &one)->needed);
-    cr_assert_null(link_of(&two, &one));
-    node_introduce(&one, &two);
-    for (int look = 0; look < 2; look++)
-        rpc_peers_close_unused(&one.rpc->peers);
-    cr_assert_not_null(link_of(&one, &two));
-    one.store.version = 6;
-    rpc_peers_close_unused(&one.rpc->peers);
-    cr_assert_null(link_of(&one, &two));
-}
-
 Test(rpc_node, a_node_without_beats_keeps_its_streams_and_still_dials_lower_ids) {
-    one.store.version = two.store.version = 6;
     rpc_node_keep_streams(one.rpc);
     rpc_node_keep_streams(two.rpc);
     rpc_node_set_address(two.rpc, one.id, one.address, 0);
@@ -165,12 +147,12 @@ struct volume {
 
 static void *send_volume(void *ctx) {
     struct volume *volume = ctx;
-    const struct range_transport *transport = volume->from->transport;
     uint8_t frame[300] = {0};
     for (uint64_t i = 0; i < VOLUME; i++) {
         uint64_t number = i << 8; /* a first byte of 0 is no frame of the lanes */
         memcpy(frame, &number, 8);
-        transport->send_raft(transport->ctx, volume->to, slice_make(frame, 8 + (size_t)(i % 292)));
+        rpc_peers_send(&volume->from->rpc->peers, volume->to, RPC_CHANNEL_RAFT,
+                       slice_make(frame, 8 + (size_t)(i % 292)));
     }
     return NULL;
 }
@@ -673,6 +655,7 @@ static bool streams_are(int64_t total, int64_t open) {
 }
 
 Test(rpc_renewal, peers_lose_no_frame) {
+    rpc_node_keep_streams(one.rpc);
     node_introduce(&one, &two);
     ECHO_WAIT(loop, metric_rpc_link_up_total.value == 2);
     certified_renew_last();

@@ -507,27 +507,9 @@ Test(rpc_scripted_placement, an_answer_of_nonsense_is_left_out) {
     cr_assert(!fenced);
 }
 
-static const struct beat *complete_beat_in(uint32_t version) {
-    Flotilla__V1__HeartbeatResponse response = FLOTILLA__V1__HEARTBEAT_RESPONSE__INIT;
-    response.range_version = version;
-    response.want_complete = true;
-    hold_beats = true;
-    WAIT(held_beat);
-    struct rpc_call *call = held_beat;
-    held_beat = NULL;
-    answer_beat(call, &response);
-    WAIT(held_beat);
-    cr_assert_gt(beats[beat_count - 1].reports, 0);
-    return &beats[beat_count - 1];
-}
-
-/* Placement of the last release refuses a heartbeat that has a field which it does not know. */
-Test(rpc_scripted_placement, sizes_are_reported_only_in_a_finalized_cluster) {
-    const struct beat *beat = complete_beat_in(5 - 1);
-    cr_assert(!beat->oversized && !beat->limits_merges && !beat->has_partner);
-    beat = complete_beat_in(5);
-    cr_assert(beat->oversized && beat->limits_merges && beat->has_partner);
-    answer_beat(held_beat, NULL);
+Test(rpc_scripted_placement, sizes_are_reported) {
+    WAIT(beat_count > 0);
+    cr_assert(beats[0].oversized && beats[0].limits_merges && beats[0].has_partner);
 }
 
 /* After a heartbeat that failed nobody knows what placement has heard: the next one names all. */
