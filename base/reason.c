@@ -48,11 +48,6 @@ enum reason reason_of_released_text(struct slice text) {
     return REASON_NONE;
 }
 
-uint32_t reason_advice_of_released_text(struct slice text) {
-    const uint8_t *at = find(text, " retry with the same request id");
-    return at && at > text.data ? (uint32_t)(at - text.data) - 1 : 0; /* at the (semi)colon */
-}
-
 /* Takes `prefix` and the number behind it off the text. 0: the text does not begin so. */
 static uint32_t take_number(struct slice *text, struct slice prefix) {
     if (!slice_has_prefix(*text, prefix)) return 0;

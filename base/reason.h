@@ -27,8 +27,6 @@ enum reason reason_from_name(struct slice name);
 /* Releases up to 0.2.0 state no reasons. The following read their texts, and are called only where
  * a failure without a reason arrives. NONE, or 0: the text does not say. */
 enum reason reason_of_released_text(struct slice text);
-/* Where the advice about the request id begins in the text of a failed write. */
-uint32_t reason_advice_of_released_text(struct slice text);
 /* The internal protocol of a peer that has refused ours. */
 uint32_t reason_protocol_of_released_text(struct slice text);
 /* Whether placement of release 0.1.0 has refused an admin request that it does not know. */

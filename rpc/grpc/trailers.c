@@ -87,6 +87,5 @@ struct rpc_status rpc_trailers_read(grpc_status_code code, const grpc_slice *tex
             rpc_metadata_number(value, &pause_us))
             status.retry_after_us = pause_us < UINT32_MAX ? (uint32_t)pause_us : UINT32_MAX;
     }
-    if (status.reason == REASON_NONE) status.reason = reason_of_released_text(status.text);
     return status;
 }

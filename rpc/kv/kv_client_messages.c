@@ -311,14 +311,6 @@ static void read_outcome(struct arena *arena, const Flotilla__V1__WriteResponse 
     reply->once = once;
 }
 
-static void read_reason(const Flotilla__V1__PipeReply *failure, struct router_reply *reply) {
-    reply->reason = (enum reason)failure->reason;
-    reply->advice_offset = failure->advice_offset;
-    if (reply->reason != REASON_NONE) return;
-    reply->reason = reason_of_released_text(reply->text);
-    reply->advice_offset = reason_advice_of_released_text(reply->text);
-}
-
 void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool write_unclear,
                          const Flotilla__V1__PipeReply *reply, struct router_reply *ret_reply) {
     bool write = request_case == FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE ||
@@ -327,7 +319,8 @@ void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool
                                        .retry_after_us = (uint32_t)reply->retry_after_us};
     if (reply->code != RPC_OK) {
         enum rpc_code code = (enum rpc_code)reply->code;
-        read_reason(reply, ret_reply);
+        ret_reply->reason = (enum reason)reply->reason;
+        ret_reply->advice_offset = reply->advice_offset;
         bool unclear =
             code == RPC_UNKNOWN || (write_unclear && ret_reply->reason != REASON_NOT_WRITTEN);
         ret_reply->code = kv_code_to_router(code, write && unclear);

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Servers send reasons. clients/c, clients/python and clients/node read a text only without one."""
+"""Servers send reasons, and clients go by them instead of the text."""
 
 # Takes about 5 s.
 
@@ -67,8 +67,6 @@ class Clients(unittest.TestCase):
         for outcome, text, trailers in [
                 ("not-done", REWORDED, {REASON: "NOT_WRITTEN"}),
                 ("not-done", REWORDED, {REASON: "NOT_WRITTEN", PAUSE: "soon"}),
-                ("not-done", RELEASED, {}),
-                ("not-done", "no leader; nothing was changed", {}),
                 ("unknown", REWORDED, {}),
                 ("unknown", RELEASED, {REASON: "OTHER"}),
                 ("unknown", RELEASED, {REASON: "OF_A_LATER_RELEASE"})]:
@@ -77,7 +75,6 @@ class Clients(unittest.TestCase):
                     {REASON: "NOT_WRITTEN", PAUSE: "310000"}, pause_s=0.3)
 
     def test_a_call_in_a_pipe(self):
-        self.expect("put k v", "not-done", Code.UNAVAILABLE, RELEASED, {})
         self.expect("put k v", "unknown", Code.UNKNOWN, RELEASED, {"reason": kv.REASON_OTHER})
         self.expect("put k v", "unknown", Code.UNKNOWN, RELEASED, {"reason": 99})
         self.expect("put k v", "not-done", Code.RESOURCE_EXHAUSTED, REWORDED,

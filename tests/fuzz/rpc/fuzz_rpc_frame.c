@@ -63,7 +63,6 @@ static void read_trailers(const uint8_t *data, size_t size) {
     ASSERT(rpc_trailers_read(GRPC_STATUS_UNKNOWN, &bytes, &trailers).reason != REASON_NONE);
     trailers.count = 1;
     ASSERT(rpc_trailers_read(GRPC_STATUS_UNKNOWN, &bytes, &trailers).reason != REASON_OTHER);
-    ASSERT_CMP(reason_advice_of_released_text(slice_make(data, size)), <=, size);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {

@@ -324,7 +324,7 @@ Test(rpc_kv, resource_exhausted_leaves_a_unary_write_unknown) {
     cr_assert_eq(answer.code, ROUTER_BUSY);
     kv_reply_from_proto(NULL, FLOTILLA__V1__PIPE_CALL__REQUEST_GET, true, &reply, &answer);
     cr_assert_eq(answer.code, ROUTER_BUSY);
-    reply.text = (char *)"overloaded; this attempt changed nothing";
+    reply.reason = FLOTILLA__V1__REASON__REASON_NOT_WRITTEN;
     kv_reply_from_proto(NULL, FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE, true, &reply, &answer);
     cr_assert_eq(answer.code, ROUTER_BUSY);
 }

@@ -28,8 +28,6 @@ Test(kv_reasons, trailers_are_read_as_they_were_written) {
         const struct rpc_status read = rpc_trailers_read(code, &trailers.text, &received);
         cr_assert_eq(read.reason, sent.reason ? sent.reason : REASON_OTHER);
         cr_assert_eq(read.retry_after_us, sent.retry_after_us);
-        received.count = 0; /* as from a released server */
-        cr_assert_eq(rpc_trailers_read(code, &trailers.text, &received).reason, REASON_WRONG_PORT);
         rpc_trailers_done(&trailers);
     }
 }
@@ -49,11 +47,4 @@ Test(kv_reasons, a_reworded_failure_is_understood) {
     kv_reply_to_proto(&arena, WRITE, &sent, &message);
     expect_advice(&message, "; once more");
     arena_done(&arena);
-}
-
-Test(kv_reasons, a_released_failure_is_understood) {
-    Flotilla__V1__PipeReply message = FLOTILLA__V1__PIPE_REPLY__INIT;
-    message.code = RPC_DEADLINE_EXCEEDED;
-    message.text = (char *)"late; this attempt changed nothing; retry with the same request id";
-    expect_advice(&message, "; retry with the same request id");
 }
