@@ -64,8 +64,3 @@ uint32_t reason_protocol_of_released_text(struct slice text) {
         return take_number(&text, SLICE_LITERAL(", this process "));
     return take_number(&text, SLICE_LITERAL("the server speaks internal protocol "));
 }
-
-bool reason_is_released_unknown_request(struct slice text) {
-    return slice_equal(text,
-                       SLICE_LITERAL("this version of flotilla does not know what is asked for"));
-}

@@ -29,7 +29,5 @@ enum reason reason_from_name(struct slice name);
 enum reason reason_of_released_text(struct slice text);
 /* The internal protocol of a peer that has refused ours. */
 uint32_t reason_protocol_of_released_text(struct slice text);
-/* Whether placement of release 0.1.0 has refused an admin request that it does not know. */
-bool reason_is_released_unknown_request(struct slice text);
 
 #endif

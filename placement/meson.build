@@ -26,7 +26,6 @@ placement_sources = files(
   'report/advice.c',
   'report/bounds.c',
   'report/amend.c',
-  'report/backlog.c',
   'report/decode.c',
   'report/health.c',
   'report/health_print.c',

@@ -22,7 +22,6 @@
 #include "cmd/admin/way_out.h"
 #include "cmd/commands.h"
 #include "layers/ledger/rpc/paused_report.h"
-#include "placement/report/backlog.h"
 #include "placement/report/health.h"
 #include "program/common.h"
 #include "program/dial.h"
@@ -98,8 +97,6 @@ struct status_command {
     cJSON *json;                    /* is printed */
     struct placement_report report; /* is judged */
     struct rpc_blockers blockers;
-    struct placement_backlog *backlog; /* borrowed; NULL with --node */
-    bool has_old_leader;               /* which overlooks a backlog */
     struct asked *nodes;
     uint32_t count, waiting;
     bool all_answered;
@@ -144,17 +141,6 @@ static void probe_protocol(struct asked *asked) {
     buf_done(&sentence);
 }
 
-static void see_replicas(struct asked *asked, const struct rpc_node_status *node) {
-    for (uint32_t i = 0; i < node->replica_count; i++) {
-        const struct rpc_node_replica *replica = &node->replicas[i];
-        const struct placement_backlog_replica seen = {.range_id = replica->range_id,
-                                                       .commit_index = replica->commit_index,
-                                                       .applied_index = replica->applied_index};
-        if (placement_backlog_see(asked->command->backlog, seen))
-            asked->node->probe.unconfirmed = true;
-    }
-}
-
 static void node_answered(void *ctx, const struct rpc_status *status,
                           const struct rpc_node_status *node) {
     struct asked *asked = ctx;
@@ -184,7 +170,6 @@ static void node_answered(void *ctx, const struct rpc_status *status,
         for (uint32_t i = 0; i < node->lock_wait_count; i++)
             rpc_blockers_add(&asked->command->blockers, asked->node->id, &node->lock_waits[i]);
         admin_mark_followers(&asked->command->report, node);
-        see_replicas(asked, node);
         return;
     }
     admin_print_node(node, asked->address, asked->json, &asked->text);
@@ -221,8 +206,7 @@ static void ask_nodes(struct status_command *command) {
             continue;
         }
         asked->client = rpc_client_new(command->loop, asked->address);
-        rpc_node_status_ask(asked->client, brief && !command->has_old_leader, timeout_us,
-                            node_answered, asked);
+        rpc_node_status_ask(asked->client, brief, timeout_us, node_answered, asked);
     }
     /* The calls' deadlines end the wait. */
     (void)rpc_loop_run_until(command->loop, &command->all_answered, 2 * timeout_us + 1000000);
@@ -386,16 +370,13 @@ static void name_blockers(struct status_command *command) {
     }
 }
 
-static void ask_cluster(struct status_command *command, struct placement_backlog *backlog) {
-    command->backlog = backlog;
+static void ask_cluster(struct status_command *command) {
     if (!ask_placement(command)) return;
     cJSON *object = admin_first(command->json, "nodes"); /* they are in the report's order */
     for (size_t i = 0; i < command->report.node_count; i++) {
         struct placement_report_node *node = &command->report.nodes[i];
         if (cJSON_IsObject(object))
             add_asked(command, slice_from_text(node->address), object, node);
-        command->has_old_leader |= node->leaders > 0 && placement_backlog_is_overlooked(
-                                                            admin_number(object, "range_version"));
         object = object->next;
     }
     ask_nodes(command);
@@ -450,15 +431,12 @@ static void name_paused_ledgers(struct status_command *command, struct buf *line
 }
 
 static void run_cluster(struct status_command *command, struct placement_health *health) {
-    struct placement_backlog backlog = {0};
-    ask_cluster(command, &backlog);
-    if (command->has_old_leader || placement_is_any_node_unconfirmed(&command->report)) {
+    ask_cluster(command);
+    if (placement_is_any_node_unconfirmed(&command->report)) {
         forget_answers(command);
         rpc_loop_pause(command->loop, SECOND_LOOK_US);
-        backlog.is_second_look = true;
-        ask_cluster(command, &backlog);
+        ask_cluster(command);
     }
-    placement_backlog_done(&backlog);
     if (!command->json) {
         if (command->exit_code == CMD_OK) command->exit_code = CMD_FAILED;
         placement_health_done(health);

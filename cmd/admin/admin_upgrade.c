@@ -1,8 +1,7 @@
 /* `flotilla admin upgrade status | finalize`. Placement makes the answers
- * (placement/report/upgrade.h), unless a member that is older than these commands leads it. */
+ * (placement/report/upgrade.h). */
 #include <stdio.h>
 
-#include "base/memory.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
@@ -56,77 +55,6 @@ static const struct config_table finalize_table = {
     TABLE_OPTIONS(finalize_options),
 };
 
-/* ---- while an old member leads ---- */
-
-static struct placement_upgrade_process node_process(const cJSON *node) {
-    return (struct placement_upgrade_process){
-        .id = admin_number(node, "id"),
-        .name = slice_from_text(admin_text(node, "name")),
-        .address = slice_from_text(admin_text(node, "address")),
-        .program = placement_program_of(slice_from_text(admin_text(node, "version")),
-                                        (uint32_t)admin_number(node, "range_version")),
-        .heard = cJSON_IsTrue(admin_item(node, "alive")),
-    };
-}
-
-/* Makes the answer from the old member's status, which says nothing about the other members. */
-static void answer_from_status(struct admin_asker *asker, const cJSON *status, bool finalizes) {
-    const cJSON *nodes = admin_item(status, "nodes"), *node;
-    struct placement_upgrade_process *processes =
-        memory_zalloc(((size_t)cJSON_GetArraySize(nodes) + 1) * sizeof(*processes));
-    struct placement_upgrade upgrade = {
-        .cluster_version = (uint32_t)admin_number(status, "range_version"),
-        .newest_version = CLUSTER_VERSION_NEWEST,
-        .processes = processes,
-    };
-    processes[upgrade.count++] = (struct placement_upgrade_process){
-        .member = true,
-        .id = admin_number(status, "leader_member"),
-        .program.cluster_version = CLUSTER_VERSION_AUTOMATIC,
-        .heard = true,
-    };
-    cJSON_ArrayForEach(node, nodes) {
-        processes[upgrade.count++] = node_process(node);
-    }
-    buf_clear(&asker->text);
-    if (finalizes) {
-        (void)placement_upgrade_refuses(&upgrade, &asker->text); /* the leader at least is old */
-    } else {
-        asker->status = STATUS_OK;
-        asker->json = json_object();
-        placement_upgrade_add_json(&upgrade, asker->json);
-        placement_upgrade_print(&upgrade, &asker->text);
-        buf_printf(&asker->text,
-                   "the other members and old routers are listed once an upgraded member leads\n");
-    }
-    memory_free(processes);
-}
-
-struct status_answer {
-    bool answered;
-    cJSON *json; /* owned; NULL: there is none */
-};
-
-static void status_came(void *ctx, enum status status, struct slice text, struct slice json) {
-    struct status_answer *answer = ctx;
-    answer->answered = true;
-    if (!status) answer->json = cJSON_ParseWithLength((const char *)json.data, json.len);
-}
-
-static void ask_old_leader(struct admin_asker *asker, bool finalizes) {
-    struct status_answer answer = {0};
-    placement_client_status(asker->client, status_came, &answer);
-    rpc_loop_wait(asker->loop, &answer.answered);
-    if (admin_number(answer.json, "leader_member"))
-        answer_from_status(asker, answer.json, finalizes);
-    else
-        buf_assign(&asker->text, SLICE_LITERAL("the leading member of placement runs an old "
-                                               "binary: the upgrade is not finalized"));
-    cJSON_Delete(answer.json);
-}
-
-/* ---- the commands ---- */
-
 /* Leaves the last answer in `asker`. The upgrade is final, whatever happens here. */
 static void await_routers(struct admin_asker *asker) {
     const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_UPGRADE};
@@ -163,10 +91,7 @@ static int ask(struct admin_asker *asker, enum placement_admin_what what,
                                                                  : PLACEMENT_LISTEN_FOR_ROUTERS);
         asker->timeout_us += PLACEMENT_ROUTER_SILENCE_US; /* while placement listens */
     }
-    if (!admin_ask(asker, &request) &&
-        reason_is_released_unknown_request(slice_from_buf(&asker->text)))
-        ask_old_leader(asker, finalizes);
-    if (asker->status != STATUS_OK) {
+    if (!admin_ask(asker, &request)) {
         common_complain(asker->command, &asker->text);
         return CMD_FAILED;
     }

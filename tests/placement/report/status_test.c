@@ -2,7 +2,6 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
-#include "placement/report/backlog.h"
 #include "placement/report/stalls.h"
 #include "tests/placement/harness/group.h"
 
@@ -70,18 +69,6 @@ Test(placement_status, a_node_that_keeps_up_under_load_is_not_behind) {
     cr_assert_eq(lag_after_a_second(9, 8000), 500);
     cr_assert_eq(lag_after_a_second(10, 8000), 1500);
     cr_assert_eq(lag_after_a_second(11, 11000), 0);
-}
-
-/* Under leaders of release 0.3.0, `--check` has only the replicas' own indexes to go by. */
-Test(placement_status, a_replica_must_apply_what_was_committed_at_the_first_look) {
-    struct placement_backlog backlog = {0};
-    cr_assert_not(placement_backlog_see(&backlog, (struct placement_backlog_replica){7, 90, 90}));
-    cr_assert_not(placement_backlog_see(&backlog, (struct placement_backlog_replica){7, 20, 10}));
-    backlog.is_second_look = true;
-    cr_assert(placement_backlog_see(&backlog, (struct placement_backlog_replica){7, 89, 89}));
-    cr_assert_not(placement_backlog_see(&backlog, (struct placement_backlog_replica){7, 150, 90}));
-    cr_assert_not(placement_backlog_see(&backlog, (struct placement_backlog_replica){8, 5, 0}));
-    placement_backlog_done(&backlog);
 }
 
 /* Of node 2 alone: what is printed of another node must not pass for it. */
