@@ -9,8 +9,6 @@
  * conf_version, span_version, joint, nodes: [id], roles: [as of nodes: voter, learner,
  * voter-incoming, voter-outgoing, voter-demoting]}]
  *
- * other_protocol: [text] names the processes that speak another internal protocol.
- *
  * With --node placement is not asked: each node says what it knows (admin_status_node.c). */
 #include <inttypes.h>
 
@@ -26,8 +24,6 @@
 #include "program/common.h"
 #include "program/dial.h"
 #include "range/replica_goal.h"
-#include "rpc/link/other_protocol.h"
-#include "rpc/link/protocol_probe.h"
 #include "rpc/node/blockers.h"
 #include "rpc/placement/placement_client.h"
 
@@ -81,7 +77,6 @@ struct asked {
     char *address; /* owned */
     struct rpc_client *client;
     bool answered, ok;
-    uint64_t bare_cluster_id; /* its answer had ids alone, as in the first protocol; else 0 */
     struct buf text, problem;
     const char *state;                  /* static; NULL: none */
     cJSON *json;                        /* what is known of it goes here */
@@ -121,26 +116,6 @@ static void forget_answers(struct status_command *command) {
 
 /* ---- asking nodes ---- */
 
-static void add_other_protocol(struct status_command *command, struct slice sentence) {
-    cJSON *list = admin_item(command->json, "other_protocol");
-    json_add_escaped(list ? list : json_add_array(command->json, "other_protocol"), NULL, sentence);
-    placement_report_add_trouble(&command->report, sentence, RPC_PROTOCOL_WAY_OUT);
-}
-
-static void probe_protocol(struct asked *asked) {
-    const struct rpc_protocol_probe probe = {.cluster_id = asked->bare_cluster_id,
-                                             .addresses = slice_from_text(asked->address),
-                                             .timeout_us = ASK_TIMEOUT_US_MAX};
-    struct buf sentence = {0};
-    if (rpc_protocol_probe_run(asked->command->loop, &probe, &sentence)) {
-        asked->ok = false;
-        asked->state = NULL;
-        buf_assign(&asked->problem, slice_from_buf(&sentence));
-        add_other_protocol(asked->command, slice_from_buf(&sentence));
-    }
-    buf_done(&sentence);
-}
-
 static void node_answered(void *ctx, const struct rpc_status *status,
                           const struct rpc_node_status *node) {
     struct asked *asked = ctx;
@@ -156,9 +131,6 @@ static void node_answered(void *ctx, const struct rpc_status *status,
         return;
     }
     asked->ok = true;
-    if (node->state == RPC_NODE_STARTING && !node->disk_bytes)
-        asked->bare_cluster_id = node->cluster_id;
-    if (node->other_protocol.len) add_other_protocol(asked->command, node->other_protocol);
     admin_security_add(asked->command->json, slice_from_text(asked->address));
     asked->state = rpc_node_state_name(node->state);
     if (node->state != RPC_NODE_SERVING) buf_printf(&asked->problem, "it is %s", asked->state);
@@ -212,7 +184,6 @@ static void ask_nodes(struct status_command *command) {
     (void)rpc_loop_run_until(command->loop, &command->all_answered, 2 * timeout_us + 1000000);
     for (uint32_t i = 0; i < command->count; i++) {
         struct asked *asked = &command->nodes[i];
-        if (asked->bare_cluster_id) probe_protocol(asked);
         json_add_bool(asked->json, "answers", asked->ok);
         json_add_escaped_or_null(asked->json, "problem", slice_from_buf(&asked->problem));
         if (!asked->node) continue;
@@ -283,17 +254,6 @@ static void ranges_came(void *ctx, enum status status, struct slice text,
         add_range(ranges, &map->ranges[i]);
 }
 
-/* Only placement of the first protocol tells a status without the version of ranges. */
-static bool is_of_first_protocol(struct status_command *command) {
-    if (command->report.range_version.known) return false;
-    struct buf sentence = {0};
-    buf_printf(&sentence, "placement");
-    rpc_protocol_print(RPC_PROTOCOL_FIRST, &sentence);
-    add_other_protocol(command, slice_from_buf(&sentence));
-    buf_done(&sentence);
-    return true;
-}
-
 /* Placement's answer. False: there is none, and that was said. */
 static bool ask_placement(struct status_command *command) {
     struct placement_client *placement;
@@ -308,13 +268,12 @@ static bool ask_placement(struct status_command *command) {
         placement_client_status(placement, status_came, command);
         /* The client's own attempts end within its time-out at each member. */
         (void)rpc_loop_run_until(command->loop, &command->answered, UINT64_C(600) * 1000000);
-        bool answers = command->json && !is_of_first_protocol(command);
-        if (answers) {
+        if (command->json) {
             command->answered = false;
             placement_client_members(placement, members_came, command);
             (void)rpc_loop_run_until(command->loop, &command->answered, UINT64_C(600) * 1000000);
         }
-        if (answers && command->options.json) {
+        if (command->json && command->options.json) {
             command->answered = false;
             placement_client_all_ranges(placement, ranges_came, command);
             (void)rpc_loop_run_until(command->loop, &command->answered, UINT64_C(600) * 1000000);

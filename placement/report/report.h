@@ -114,7 +114,7 @@ struct placement_report {
     /* Of a status. */
     uint64_t member, leader_member;
     struct placement_figure leader_ms;
-    struct placement_figure range_version; /* unknown: placement speaks the first protocol */
+    struct placement_figure range_version;
     struct placement_flag serves;
     bool born;
     uint64_t replication_factor, replicas_max;

@@ -26,7 +26,6 @@
 #include "rpc/grpc/loop_activities.h"
 #include "rpc/grpc/server/first_loop.h"
 #include "rpc/limits.h"
-#include "rpc/link/other_protocol.h"
 #include "rpc/metrics.h"
 #include "rpc/security/authenticate.h"
 #include "rpc/security/tls/tls_internal.h"
@@ -54,8 +53,7 @@ struct rpc_loop {
     bool in_turn;
     struct rpc_tls *tls;                   /* owned; NULL: plaintext */
     struct rpc_activity_table *activities; /* borrowed; NULL: none */
-    struct rpc_other_protocols other_protocols;
-    struct caller self; /* only its name is set */
+    struct caller self;                    /* only its name is set */
 };
 
 /* Its address is different in every thread. */
@@ -139,10 +137,6 @@ void rpc_loop_set_client_name(struct rpc_loop *loop, const char *name) {
 
 const char *rpc_loop_client_name(const struct rpc_loop *loop) {
     return loop->self.name;
-}
-
-struct rpc_other_protocols *rpc_loop_other_protocols(struct rpc_loop *loop) {
-    return &loop->other_protocols;
 }
 
 grpc_completion_queue *rpc_loop_queue(struct rpc_loop *loop) {

@@ -19,7 +19,6 @@
 #include "rpc/kv/service_internal.h"
 #include "rpc/kv/statement_service.h"
 #include "rpc/kv/txn/piped.h"
-#include "rpc/link/other_protocol.h"
 
 /* A pipe's replies leave early when they have grown to this. */
 #define PIPE_FLUSH_BYTES (512u * 1024u)
@@ -275,14 +274,6 @@ static void end_of_turn(struct rpc_turn_hook *hook) {
 
 /* ---- through the router ---- */
 
-/* The router knows only that a node cannot be reached. */
-static void add_other_protocol(struct kv_service *service, Flotilla__V1__PipeReply *message) {
-    struct buf text = buf_from_slice(slice_from_text(message->text));
-    if (rpc_protocol_explain_server(service->backend.loop, &text))
-        message->text = arena_copy_text(&service->reply_arena, slice_from_buf(&text));
-    buf_done(&text);
-}
-
 static void add_hint(const struct pending *pending, Flotilla__V1__PipeReply *message) {
     struct arena *arena = &pending->service->reply_arena;
     struct kv_hint hint;
@@ -305,8 +296,6 @@ static void on_done(void *ctx, const struct router_reply *reply) {
         Flotilla__V1__PipeReply message;
         arena_reset(&service->reply_arena);
         kv_reply_to_proto(&service->reply_arena, pending->request_case, reply, &message);
-        if (message.code == RPC_UNAVAILABLE || message.code == RPC_DEADLINE_EXCEEDED)
-            add_other_protocol(service, &message);
         if (message.code == RPC_OK && pending->expects_hint) add_hint(pending, &message);
         message.id = pending->id;
         if (pending->call) {

@@ -28,7 +28,6 @@
 #include "base/prng.h"
 #include "rpc/grpc/client_internal.h"
 #include "rpc/grpc/unreachable.h"
-#include "rpc/link/other_protocol.h"
 #include "rpc/metrics.h"
 
 /* A peer that refuses who we are will go on refusing until someone mends the configuration. */
@@ -190,8 +189,6 @@ static void go_down(struct rpc_link *link, const struct rpc_status *status) {
     link->state = LINK_WAITING;
     link->stream = NULL;
     log_failure(link, status);
-    rpc_protocol_note(link->loop, &rpc_loop_other_protocols(link->loop)->server,
-                      rpc_protocol_of_refusal(status), link->address);
     bool refused = status->code == RPC_FAILED_PRECONDITION || status->code == RPC_UNIMPLEMENTED;
     if (was_up && was_success(link, status))
         link->backoff_us = (uint64_t)RPC_LINK_BACKOFF_MIN_MS * 1000;

@@ -7,7 +7,6 @@
 #include "base/telemetry/metrics.h"
 #include "flotilla/v1/node.pb-c.h"
 #include "rpc/grpc/message.h"
-#include "rpc/link/other_protocol.h"
 #include "rpc/node/lock_wait_messages.h"
 #include "rpc/node/node_internal.h"
 #include "rpc/security/viewer.h"
@@ -157,15 +156,6 @@ static void add_clients(const struct rpc_node *node, struct arena *arena,
     }
 }
 
-static void add_other_protocol(const struct rpc_node *node, struct arena *arena,
-                               Flotilla__V1__StatusResponse *response) {
-    struct buf text = {0};
-    if (rpc_protocol_explain_caller(node->loop, &text) ||
-        rpc_protocol_explain_server(node->loop, &text))
-        response->other_protocol = arena_copy_text(arena, slice_from_buf(&text));
-    buf_done(&text);
-}
-
 static void answer_in_full(struct rpc_node *node, struct answer *answer,
                            Flotilla__V1__StatusResponse *response, struct buf *metrics) {
     struct range_store *store = atomic_load(&node->store);
@@ -219,7 +209,6 @@ void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice reque
         add_clients(node, &answer.arena, &response);
         rpc_node_add_lags(node, &answer.arena, &response);
         add_waits(node, &answer, &response);
-        add_other_protocol(node, &answer.arena, &response);
         if (!asked->brief) answer_in_full(node, &answer, &response, &text);
         rpc_call_reply_message(call, &response.base);
     }
@@ -353,7 +342,6 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
             .advertise_client = slice_from_text(response->advertise_client),
             .placement_answered_ms =
                 response->placement_answered ? response->placement_answered_ms : UINT64_MAX,
-            .other_protocol = slice_from_text(response->other_protocol),
             .disk_bytes = response->disk_bytes,
             .disk_at_reserve = response->disk_at_reserve,
             .disk_free_bytes = response->disk_free_bytes,

@@ -47,7 +47,6 @@ struct rpc_node_status {
     const struct limit_report *limits;
     uint32_t client_count;
     const struct tenant_load *clients; /* the busiest */
-    struct slice other_protocol; /* a sentence on a peer that speaks one; empty: there is none */
 };
 
 /* A static text that completes "it is ...". */

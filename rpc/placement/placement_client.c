@@ -5,7 +5,6 @@
 #include "base/memory.h"
 #include "placement/forgotten.h"
 #include "rpc/grpc/unreachable.h"
-#include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_client_internal.h"
 #include "rpc/security/tls/tls.h"
 
@@ -79,10 +78,6 @@ uint64_t placement_client_answers(const struct placement_client *client) {
 
 /* ---- calls that find the leader ---- */
 
-#define NO_CONTROL                                                                             \
-    "the server is not placement, or is too old for backups, restores and feeds: upgrade all " \
-    "servers, then run `flotilla admin upgrade finalize`"
-
 struct placement_call {
     uint32_t timeout_ms; /* of one attempt */
     struct placement_client *client;
@@ -127,19 +122,7 @@ static enum placement_verdict hear(struct placement_call *call, const struct rpc
     enum status outcome = status_of(call->client, status);
     if (outcome != STATUS_OK && outcome != STATUS_MISMATCH && last && call->told.len > 0)
         return call->answer(call->ctx, STATUS_OK, SLICE_EMPTY, slice_from_buf(&call->told), true);
-    if (status->code != RPC_UNIMPLEMENTED || status->reason == REASON_WRONG_PORT)
-        return call->answer(call->ctx, outcome, status->text, response, last);
-    if (strcmp(call->method, PLACEMENT_METHOD("Control")) == 0)
-        return call->answer(call->ctx, outcome, SLICE_LITERAL(NO_CONTROL), response, last);
-    struct buf text = buf_from_slice(status->text);
-    buf_printf(&text,
-               "; if that is placement, it speaks internal protocol version %u (release "
-               "d9f6cc8c): see docs/upgrading.md",
-               RPC_PROTOCOL_FIRST);
-    enum placement_verdict verdict =
-        call->answer(call->ctx, outcome, slice_from_buf(&text), response, last);
-    buf_done(&text);
-    return verdict;
+    return call->answer(call->ctx, outcome, status->text, response, last);
 }
 
 static void on_response(void *ctx, const struct rpc_status *outcome, struct slice response) {

@@ -1,6 +1,5 @@
 /* Asking placement for the range map and for its status. */
 #include "base/memory.h"
-#include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_client_internal.h"
 #include "rpc/security/authenticate.h"
 
@@ -76,20 +75,6 @@ static enum status read_map(struct query *query, const Flotilla__V1__GetRangesRe
     return STATUS_OK;
 }
 
-/* Only placement of the first protocol tells a map without its version. */
-static enum status check_protocol(struct query *query,
-                                  const Flotilla__V1__GetRangesResponse *response,
-                                  struct slice *ret_text) {
-    if (response->version != 0) return STATUS_OK;
-    struct buf text = {0};
-    buf_printf(&text, "placement");
-    rpc_protocol_print(RPC_PROTOCOL_FIRST, &text);
-    buf_printf(&text, ": use the old binary, or " RPC_PROTOCOL_WAY_OUT);
-    *ret_text = arena_copy(&query->arena, slice_from_buf(&text));
-    buf_done(&text);
-    return STATUS_UNSUPPORTED;
-}
-
 static void ask_page(struct query *query, const struct placement_ranges_query *page);
 
 /* What the pages so far have, and this one. */
@@ -120,7 +105,6 @@ static enum placement_verdict on_ranges(void *ctx, enum status status, struct sl
         status =
             placement_client_read(&query->arena, &flotilla__v1__get_ranges_response__descriptor,
                                   response, &message, &text);
-    if (!status) status = check_protocol(query, (const void *)message, &text);
     if (!status) status = read_map(query, (const void *)message, &map);
     if (placement_ask_elsewhere(status) && !last) return PLACEMENT_NEXT;
     enum placement_verdict verdict =

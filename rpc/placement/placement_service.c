@@ -10,7 +10,6 @@
 #include "placement/router_poll.h"
 #include "placement/state/members.h"
 #include "rpc/limits.h"
-#include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_caller.h"
 #include "rpc/placement/placement_messages.h"
 #include "rpc/placement/stall_messages.h"
@@ -102,18 +101,6 @@ static void registered(void *ctx, const struct placement_register_reply *reply) 
     memory_free(registration);
 }
 
-/* Such a node could send heartbeats and lead ranges, but would get no timestamps. */
-static void refuse_first_protocol(struct late_call *registration) {
-    struct buf text = {0};
-    buf_printf(&text,
-               "this node speaks internal protocol version %u, and placement version %u: start it "
-               "with the new binary (docs/upgrading.md)",
-               RPC_PROTOCOL_FIRST, RPC_PROTOCOL_VERSION);
-    registered(registration, &(struct placement_register_reply){.status = STATUS_MISMATCH,
-                                                                .text = slice_from_buf(&text)});
-    buf_done(&text);
-}
-
 static void serve_register(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
     const Flotilla__V1__RegisterNodeRequest *message = rpc_call_unpack(
@@ -140,11 +127,7 @@ static void serve_register(void *ctx, struct rpc_call *call, struct slice bytes)
         memcpy(request.uuid.bytes, message->uuid.data, sizeof(request.uuid.bytes));
     struct late_call *registration = MEMORY_NEW(struct late_call);
     *registration = (struct late_call){service->driver, call};
-    if (message->range_version == 0 && message->incarnation != 0)
-        refuse_first_protocol(registration);
-    else
-        placement_driver_register(service->driver, &request, now_us(service), registered,
-                                  registration);
+    placement_driver_register(service->driver, &request, now_us(service), registered, registration);
 }
 
 /* ---- heartbeats ---- */

@@ -13,7 +13,6 @@
 #include "router/record_gc.h"
 #include "router/time_of_day.h"
 #include "rpc/grpc/unreachable.h"
-#include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_client.h"
 #include "rpc/router/node_client.h"
 #include "rpc/security/tls/tls.h"
@@ -341,8 +340,6 @@ bool router_runtime_mapped(const struct router_runtime *runtime) {
 
 enum router_code router_runtime_explain(const struct router_runtime *runtime, enum router_code code,
                                         struct buf *text) {
-    if (code == ROUTER_UNAVAILABLE)
-        (void)rpc_protocol_explain_server(runtime->loop, text); /* if any */
     if (code != ROUTER_UNAVAILABLE || runtime->mapped || runtime->failure.len == 0) return code;
     buf_clear(text);
     router_runtime_explain_unmapped(runtime, text);

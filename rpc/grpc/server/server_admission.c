@@ -10,7 +10,6 @@
 #include "base/resources/reached.h"
 #include "base/resources/tenants.h"
 #include "rpc/grpc/server/server_internal.h"
-#include "rpc/link/other_protocol.h"
 #include "rpc/security/tls/tls.h"
 
 struct rpc_authorizer *rpc_server_authorizer(struct rpc_server *server) {
@@ -131,14 +130,6 @@ static enum rpc_code check_caller(struct rpc_server *server, struct rpc_accept *
 }
 
 /* Not each one: any user could fill the disk. */
-static void note_protocol(struct rpc_server *server, const struct rpc_accept *accept) {
-    char *peer = rpc_carrier_get_peer(accept->call);
-    struct rpc_loop *first = server->first->loop; /* It is the one that is asked for a status. */
-    rpc_protocol_note(first, &rpc_loop_other_protocols(first)->caller, accept->handshake.protocol,
-                      peer);
-    gpr_free(peer);
-}
-
 static void log_refused_handshake(struct rpc_server *server, const struct rpc_accept *accept,
                                   const struct buf *error) {
     if (!rpc_log_throttle_admits(&server->refused_handshakes, rpc_loop_now_us(server->loop)))
@@ -158,7 +149,6 @@ static enum rpc_code check_handshake(struct rpc_server *server, struct rpc_accep
     enum status status =
         rpc_handshake_check_caller(&server->config.identity, &accept->handshake, error);
     if (status != STATUS_OK) {
-        note_protocol(server, accept);
         log_refused_handshake(server, accept, error);
         return rpc_code_from_status(status);
     }
