@@ -308,7 +308,6 @@ struct placement_heartbeat_reply {
     uint32_t range_ids_count;
     uint32_t range_version; /* that every node understands, and always will */
     bool all_current;       /* every node is there, and none has a replica that is outdated */
-    bool spreading;         /* the setting spread-leases, for nodes of 0.3.0 */
     struct slice settings;  /* those for nodes, as a list (base/control/settings.h) */
     uint64_t permitted_ts;  /* no safe point may pass it (state/history.h) */
     struct cluster_phase phase;

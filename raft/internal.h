@@ -70,10 +70,9 @@ struct raft {
 
     uint64_t now_us; /* 0: no time was ever handed in */
     uint64_t
-        guard_until_us; /* no vote, no candidacy before: some leader may hold a lease (6.4.1) */
-    uint64_t promise_limit_us; /* raft_limit_promises */
-    bool grace_wanted;         /* start the guard with the first raft_set_now */
-    uint64_t grace_ticks;      /* since the start, while that is awaited; nothing sets them back */
+        guard_until_us;   /* no vote, no candidacy before: some leader may hold a lease (6.4.1) */
+    bool grace_wanted;    /* start the guard with the first raft_set_now */
+    uint64_t grace_ticks; /* since the start, while that is awaited; nothing sets them back */
 
     uint64_t transfer_target;    /* leader handing over to; RAFT_NO_REPLICA: none */
     bool transfer_begun;         /* TimeoutNow was sent in this term: no leases any more */
@@ -181,7 +180,6 @@ void raft_miss_leader(struct raft *raft);
 void raft_guard_leader(struct raft *raft);
 void raft_keep_still(struct raft *raft, uint64_t us); /* from now on, or longer if bound already */
 uint64_t raft_promise_us(const struct raft *raft);    /* what a leader gets that is heard now */
-uint64_t raft_declared_promise_us(const struct raft *raft); /* what it is told of that */
 /* Until when, by this clock, a voter that echoes `sent_us` surely keeps what it promised. */
 uint64_t raft_promise_ends_us(const struct raft *raft, uint64_t sent_us, uint64_t promised_us);
 bool raft_guards_leader(const struct raft *raft);   /* refuses votes */

@@ -7,15 +7,6 @@ uint64_t raft_promise_us(const struct raft *raft) {
     return raft->config.election_ticks * raft->config.tick_us;
 }
 
-void raft_limit_promises(struct raft *raft, uint64_t limit_us) {
-    raft->promise_limit_us = limit_us;
-}
-
-uint64_t raft_declared_promise_us(const struct raft *raft) {
-    uint64_t promise_us = raft_promise_us(raft), limit_us = raft->promise_limit_us;
-    return limit_us > 0 && limit_us < promise_us ? limit_us : promise_us;
-}
-
 void raft_keep_still(struct raft *raft, uint64_t us) {
     uint64_t until_us = raft->now_us + us;
     if (until_us > raft->guard_until_us) raft->guard_until_us = until_us;

@@ -155,7 +155,7 @@ void raft_send(struct raft *raft, struct raft_message message) {
         message.sent_us = raft->now_us;
     }
     if (message.kind == RAFT_MSG_APPEND_RESPONSE || message.kind == RAFT_MSG_HEARTBEAT_RESPONSE) {
-        message.promised_us = message.sent_us > 0 ? raft_declared_promise_us(raft) : 0;
+        message.promised_us = message.sent_us > 0 ? raft_promise_us(raft) : 0;
     }
     if (is_promise(message.kind)) {
         /* Rejections too: they may rest on a vote or on entries that are not durable yet. */

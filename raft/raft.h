@@ -324,8 +324,6 @@ bool raft_lease_forfeited(const struct raft *raft);
 /* Such a leader steps down and stands for the next term at once, which takes one round of votes.
  * Any other replica does nothing. */
 void raft_regain_lease(struct raft *raft);
-/* Leaders are told of no longer promise than this, whatever the election time-out; 0: no limit. */
-void raft_limit_promises(struct raft *raft, uint64_t limit_us);
 /* A follower that has reason to think its leader dead becomes willing to vote at once.
  * UNSUPPORTED: with leases that would break the leader's. */
 enum status raft_forget_leader(struct raft *raft);

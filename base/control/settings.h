@@ -31,13 +31,11 @@
 #define SETTINGS(X)                                                                               \
     X(balance_interval_ms, DURATION, "balance-interval", "4s", 0, SETTING_YEAR_MS)                \
     X(follow_writers_after_ms, DURATION, "follow-writers-after", "30s", 0, SETTING_YEAR_MS)       \
-    X(idle_lock_timeout_ms, LIFETIME, "idle-lock-timeout", "0s", 1000, 300000, .for_nodes = true, \
-      .feature = FEATURE_ACTIVITY)                                                                \
+    X(idle_lock_timeout_ms, LIFETIME, "idle-lock-timeout", "0s", 1000, 300000, .for_nodes = true) \
     X(keep_lead, COUNT, SETTING_KEEP_LEAD, "0", 0, UINT32_MAX)                                    \
-    X(large_policy, SWITCH, SETTING_LARGE_POLICY, "off", 0, 1, .feature = FEATURE_POLICY_PARTS)   \
+    X(large_policy, SWITCH, SETTING_LARGE_POLICY, "off", 0, 1)                                    \
     X(leaders_after_ms, DURATION, "leaders-after", "30s", 0, SETTING_YEAR_MS)                     \
-    X(ledger_bar, COUNT, SETTING_LEDGER_BAR, "0", 0, UINT32_MAX, .for_nodes = true,               \
-      .feature = FEATURE_LEDGER_BARS)                                                             \
+    X(ledger_bar, COUNT, SETTING_LEDGER_BAR, "0", 0, UINT32_MAX, .for_nodes = true)               \
     X(levels, LEVELS, "levels", "region,zone,rack,host", 0, SETTING_LEVELS_MAX)                   \
     X(merge_after_ms, DURATION, "merge-after", "10m", 1000, SETTING_YEAR_MS)                      \
     X(merge_bytes, BYTES, "merge-below", "20MiB", 0, UINT64_C(1) << 40)                           \
@@ -46,18 +44,17 @@
     X(operator_ms, DURATION, "operator-timeout", "10m", 1000, SETTING_YEAR_MS)                    \
     X(paused, SCHEDULERS, "paused", "none", .flag = "paused")                                     \
     X(range_bytes, BYTES, SETTING_RANGE_SIZE, "128MiB", 65536, UINT64_C(1) << 40,                 \
-      .for_nodes = true, .feature = FEATURE_NODE_SETTINGS)                                        \
+      .for_nodes = true)                                                                          \
     X(replace_after_ms, DURATION, "replace-after", SETTING_REPLACE_AFTER_DEFAULT, 1000,           \
       SETTING_YEAR_MS, .flag = "replace-after")                                                   \
     X(request_window_ms, DURATION, "request-window", SETTING_REQUEST_WINDOW_S_DEFAULT "s",        \
       SETTING_REQUEST_WINDOW_MS_MIN, SETTING_REQUEST_WINDOW_MS_MAX, .flag = "request-window-s",   \
-      .for_nodes = true, .feature = FEATURE_NODE_SETTINGS)                                        \
+      .for_nodes = true)                                                                          \
     X(retention_ms, LIFETIME, "retention", SETTING_RETENTION_S_DEFAULT "s",                       \
       SETTING_RETENTION_MS_MIN, SETTING_RETENTION_MS_MAX, .flag = "retention-s",                  \
-      .for_nodes = true, .feature = FEATURE_NODE_SETTINGS)                                        \
+      .for_nodes = true)                                                                          \
     X(safeguards, SWITCH, SETTING_SAFEGUARDS, "on", 1, 1, .for_nodes = true)                      \
-    X(spread_leases, SWITCH, SETTING_SPREAD_LEASES, "off", 0, 1, .for_nodes = true,               \
-      .feature = FEATURE_SPREAD_LEASES)                                                           \
+    X(spread_leases, SWITCH, SETTING_SPREAD_LEASES, "off", 0, 1, .for_nodes = true)               \
     X(transfers_max, COUNT, "transfers", "64", 1, 4096)
 
 /* Each kind with the type of its field. */
@@ -84,9 +81,8 @@ struct setting_row {
     const char *fallback; /* the default, written like any value */
     uint64_t minimum, maximum;
     const char *help;
-    const char *flag;     /* that takes the default's place in the process that reads it; or NULL */
-    bool for_nodes;       /* otherwise only placement reads it */
-    enum feature feature; /* that the cluster needs before it can be set */
+    const char *flag; /* that takes the default's place in the process that reads it; or NULL */
+    bool for_nodes;   /* otherwise only placement reads it */
 };
 
 #define SETTING_FIELD(field, kind, ...) SETTING_TYPE_##kind field;

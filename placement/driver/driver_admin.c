@@ -384,11 +384,9 @@ static enum status check_cluster(struct placement_driver *driver, const struct s
     if (setting->kind == SETTING_LEVELS) return check_levels(driver, value);
     if (!setting_parse(setting, value, &number)) return STATUS_OK; /* empty, or schedulers */
     if (strcmp(setting->name, SETTING_KEEP_LEAD) == 0) return check_kept_lead(driver, number);
-    if (feature_version(setting->feature) == CLUSTER_VERSION_FIRST ||
-        (setting->kind == SETTING_SWITCH && number == 0))
-        return STATUS_OK;
+    if (strcmp(setting->name, SETTING_LEDGER_BAR) != 0) return STATUS_OK;
     enum status status =
-        feature_check(setting->feature, driver->state.range_version, &driver->text);
+        feature_check(FEATURE_LEDGER_BARS, driver->state.range_version, &driver->text);
     return status == STATUS_UNSUPPORTED ? STATUS_INVALID : status;
 }
 

@@ -461,7 +461,7 @@ static void note_last_range(struct verdict *verdict, const struct placement_repo
                "a scope",
                range->id, range->large ? "large" : "busy");
     buf_printf(&advice,
-               "if they are the cause and no program of release 0.2.0 is left, run `flotilla admin "
+               "if they are the cause, run `flotilla admin "
                "settings set " SETTING_SPREAD_LEASES " on`, and then `flotilla admin operators add "
                "split --range %" PRIu64 "`",
                range->id);

@@ -45,10 +45,8 @@
 #include "placement/report/majority.h"
 #include "placement/report/stalls.h"
 #include "placement/service/node_names.h"
-#include "placement/state/cluster_version.h"
 
 /* The version of ranges from which they compare their replicas (range/store.h). */
-#define COMPARING_RANGE_VERSION 5u
 
 const char *placement_node_state_name(enum placement_node_state state) {
     static const char *const names[] = {
@@ -177,28 +175,13 @@ static void print_held_back(const struct placement_status *status, struct buf *o
     for (uint32_t i = 0; i < status->node_count; i++)
         if (status->nodes[i].range_version > status->range_version) newer = true;
     if (!status->born || !newer) return;
-    if (status->range_version >= CLUSTER_VERSION_AUTOMATIC) {
-        buf_printf(
-            out,
-            "cluster version %u; an upgrade is not finalized: `flotilla admin upgrade status`\n",
-            status->range_version);
-        return;
-    }
-    buf_printf(out, "ranges are of version %u until these nodes run a newer binary:",
+    buf_printf(out,
+               "cluster version %u; an upgrade is not finalized: `flotilla admin upgrade status`\n",
                status->range_version);
-    for (uint32_t i = 0; i < status->node_count; i++)
-        if (status->nodes[i].range_version == status->range_version)
-            buf_printf(out, " %s", placement_status_word(status, status->nodes[i].node_id).text);
-    buf_printf(out, "\n");
 }
 
 static void print_comparisons(const struct placement_status *status, struct buf *out) {
     const struct placement_damage *damage = &status->damage;
-    if (status->range_version < COMPARING_RANGE_VERSION) {
-        buf_printf(out, "replicas are not compared in the background before `flotilla admin "
-                        "upgrade finalize`\n");
-        return;
-    }
     buf_printf(out, "replicas compared in %u of %u ranges", damage->compared, status->range_count);
     if (damage->compared > 0)
         buf_printf(out, ", at most %" PRIu64 " s ago", (damage->oldest_ms_ago + 999) / 1000);

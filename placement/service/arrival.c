@@ -104,7 +104,6 @@ struct slice placement_driver_member_address(const struct placement_driver *driv
 bool placement_driver_complete_arrival(struct placement_driver *driver) {
     enum phase phase = phase_of(driver);
     if (phase != RELOCATING) return phase == SETTLED;
-    if (!feature_is_on(FEATURE_COPY_CHECKS, driver->state.range_version)) return true;
     if (driver->arrival->proposed_term == raft_term(driver->raft)) return false;
     const struct placement_command command = {
         .kind = PLACEMENT_RELOCATE,

@@ -92,8 +92,7 @@ static enum status check_sender(struct placement_driver *driver,
                    request->node_id, (int)node->address.len, (const char *)node->address.data);
         return STATUS_EXISTS;
     }
-    const bool has_newer_role = feature_is_on(FEATURE_ROLE_COPIES, driver->state.range_version) &&
-                                request->stored_phase > driver->state.history.restore_phase;
+    const bool has_newer_role = request->stored_phase > driver->state.history.restore_phase;
     if (node->unconfirmed || has_newer_role) {
         buf_printf(text,
                    "placement has moved or was restored: node %" PRIu64 " has to register again",
@@ -201,21 +200,16 @@ static void add_wanted(const struct heartbeat_call *call) {
 
 /* A range size that a person has set holds for all ranges. */
 static void add_cohesive_size(const struct placement_state *state, struct buf *list) {
-    if (feature_is_on(FEATURE_SPLIT_COSTS, state->range_version) &&
-        placement_options_get(&state->options, SLICE_LITERAL(SETTING_RANGE_SIZE)).len == 0)
+    if (placement_options_get(&state->options, SLICE_LITERAL(SETTING_RANGE_SIZE)).len == 0)
         settings_list_add(list, COHESIVE_SIZE_KEY,
                           placement_settings_cohesive_size(&state->options));
 }
 
 static void add_settings(const struct heartbeat_call *call) {
-    struct cluster_settings set = {0};
     struct buf list = {0};
     placement_settings_list(&call->driver->state.options, &list);
     add_cohesive_size(&call->driver->state, &list);
-    settings_set_list(&set, slice_from_buf(&list));
-    call->reply->spreading = set.spread_leases;
-    if (feature_is_on(FEATURE_NODE_SETTINGS, call->driver->state.range_version))
-        call->reply->settings = arena_copy(&call->driver->answer, slice_from_buf(&list));
+    call->reply->settings = arena_copy(&call->driver->answer, slice_from_buf(&list));
     buf_done(&list);
 }
 

@@ -30,7 +30,6 @@ static void raise_permitted(struct placement_driver *driver, uint64_t retention_
     if (retention_ms && present_ms > kept_ms)
         permit->wanted_ts = (present_ms - kept_ms) << PLACEMENT_TIMESTAMP_COUNTER_BITS;
     const bool shows_uptime =
-        feature_is_on(FEATURE_UPTIME_HOLDS, driver->state.range_version) &&
         placement_history_is_uptime_due(&driver->state.history, permit->now_ts);
     if (!shows_uptime && !placement_history_is_due(&driver->state.history, *permit,
                                                    step_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS))
@@ -84,11 +83,6 @@ void placement_driver_tell_history(struct placement_driver *driver,
                                    const struct placement_heartbeat_request *request,
                                    struct placement_heartbeat_reply *reply) {
     const struct placement_history *history = &driver->state.history;
-    if (!feature_is_on(FEATURE_BACKUPS, driver->state.range_version)) {
-        /* The first point that is replicated after the upgrade will not be lower. */
-        reply->permitted_ts = driver->timestamps.next;
-        return;
-    }
     /* A node that has yet to hear the setting reports a retention that is about to end. */
     struct cluster_settings settings = {.retention_ms = request->retention_ms};
     settings_set_list(&settings, reply->settings);
@@ -100,10 +94,8 @@ void placement_driver_tell_history(struct placement_driver *driver,
     node->stored_phase = request->stored_phase;
     reply->permitted_ts = history->permitted_ts;
     reply->phase = placement_history_phase(history, driver->state.range_version);
-    if (feature_is_on(FEATURE_ROLE_COPIES, driver->state.range_version))
-        reply->role_copy = role_copy(driver);
-    if (feature_is_on(FEATURE_RESTORED_PLACEMENT, driver->state.range_version))
-        note_copied_holds(&driver->state, node, reply);
+    reply->role_copy = role_copy(driver);
+    note_copied_holds(&driver->state, node, reply);
     reply->next_heartbeat_ms = (uint32_t)min_u64(
         reply->next_heartbeat_ms, pause_ms_max(history, request, settings.retention_ms));
 }
@@ -128,6 +120,5 @@ uint64_t placement_driver_node_behind_restore(struct placement_driver *driver) {
         else
             unstored_id = node_id;
     }
-    const bool needs_stored = feature_is_on(FEATURE_ROLE_COPIES, state->range_version);
-    return needs_stored && 2 * stored <= live ? unstored_id : 0;
+    return 2 * stored <= live ? unstored_id : 0;
 }

@@ -38,7 +38,6 @@ static uint64_t find_late_node(struct placement_driver *driver) {
 
 void placement_driver_list_late_node(struct placement_driver *driver) {
     if (!driver->planning.survey.orphans ||
-        !feature_is_on(FEATURE_RESTORED_PLACEMENT, driver->state.range_version) ||
         driver->now_us - driver->view.began_us < driver->config.silence_ms * 1000)
         return;
     const struct placement_command command = {.kind = PLACEMENT_NODE_SET,

@@ -60,8 +60,7 @@ void placement_driver_follow_plaintext(struct placement_driver *driver) {
     if (is_wanted(driver)) {
         if (state->plaintext_expiry_ms > 0 && driver->now_us >= driver->plaintext.leased_until_us)
             (void)propose(driver, 0);
-    } else if (state->plaintext_expiry_ms == 0 && is_quiet(driver) &&
-               feature_is_on(FEATURE_PLAINTEXT_REPORTS, state->range_version)) {
+    } else if (state->plaintext_expiry_ms == 0 && is_quiet(driver)) {
         (void)propose(driver,
                       placement_driver_timestamp_ms(driver) + PLACEMENT_PLAINTEXT_EXPIRY_MS);
     }

@@ -1,5 +1,4 @@
-/* The record of this member's longest promise, and the limit on promises before an upgrade is
- * final. */
+/* The record of this member's longest promise. */
 #include "placement/service/promise.h"
 
 #include <inttypes.h>
@@ -9,7 +8,6 @@
 
 #define RECORD_KEY SLICE_LITERAL("\0e")
 #define RECORD_VERSION 1u
-/* From this cluster version on, every program that can start on the directory reads the record. */
 
 static uint64_t own_us(const struct placement_driver *driver) {
     return driver->config.election_ticks * driver->config.tick_us;
@@ -66,21 +64,7 @@ enum status placement_promise_open(struct placement_driver *driver, struct buf *
     return STATUS_OK;
 }
 
-static void follow_cluster_version(struct placement_driver *driver) {
-    bool limited = own_us(driver) > PLACEMENT_PROMISE_USUAL_US && driver->state.born &&
-                   !feature_is_on(FEATURE_PROMISE_RECORDS, driver->state.range_version);
-    if (limited == driver->promise.limited) return;
-    driver->promise.limited = limited;
-    raft_limit_promises(driver->raft, limited ? PLACEMENT_PROMISE_USUAL_US : 0);
-    if (limited)
-        log_warn("placement_lease_limited",
-                 "lease_ms=%u reason=\"--election-timeout-ms lengthens the lease only after "
-                 "`flotilla admin upgrade finalize`\"",
-                 PLACEMENT_PROMISE_USUAL_US / 1000);
-}
-
 void placement_promise_follow(struct placement_driver *driver) {
-    follow_cluster_version(driver);
     if (!driver->promise.lowers_at_us || driver->now_us < driver->promise.lowers_at_us) return;
     driver->promise.lowers_at_us = 0;
     enum status status = write_record(driver);

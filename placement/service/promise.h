@@ -4,9 +4,6 @@
  * That is PLACEMENT_PROMISE_USUAL_US unless a record says more. The record is on disk before a
  * longer promise is given, and is lowered only when all longer promises are over.
  *
- * Programs of cluster version 4 ignore the record. So while the cluster can go back to them, no
- * promise exceeds the usual one, whatever the election time-out is.
- *
  * STORAGE_META, key 0x00 ‖ 'e':  version u8 (1) ‖ microseconds varint */
 #ifndef FLOTILLA_PLACEMENT_PROMISE_H
 #define FLOTILLA_PLACEMENT_PROMISE_H
@@ -21,7 +18,6 @@ struct placement_driver;
 struct placement_promise {
     uint64_t grace_us;     /* what earlier processes may have promised */
     uint64_t lowers_at_us; /* when the record falls to the own time-out; 0: it is no higher */
-    bool limited;          /* the cluster version keeps promises below the own time-out */
 };
 
 /* Before the Raft core starts. IO, NO_SPACE, CORRUPTION: `error` says what and the way out. */

@@ -9,8 +9,7 @@
 
 /* Only a restore skips the ids of nodes (state/backup.h). */
 static bool was_restored(const struct placement_state *state) {
-    return feature_is_on(FEATURE_ROLE_COPIES, state->range_version) &&
-           state->next_node_id > state->node_count + 1;
+    return state->next_node_id > state->node_count + 1;
 }
 
 void placement_driver_begin_recall(struct placement_driver *driver) {
@@ -41,9 +40,7 @@ bool placement_driver_recall(struct placement_driver *driver,
                              const struct placement_register_request *request) {
     const struct placement_state *state = &driver->state;
     struct placement_role_copy copy;
-    if (!feature_is_on(FEATURE_ROLE_COPIES, state->range_version) ||
-        !placement_role_copy_decode(request->role_copy, &copy))
-        return true;
+    if (!placement_role_copy_decode(request->role_copy, &copy)) return true;
     const struct placement_node *node = placement_state_node_by_uuid(state, &request->uuid);
     const bool is_first_since_restore = was_restored(state) && (!node || node->unconfirmed);
     if (!is_first_since_restore && copy.phase.number <= state->history.restore_phase) return true;
@@ -91,14 +88,10 @@ void placement_driver_outdate_copies(struct placement_driver *driver) {
     }
 }
 
-static bool needs_copies(const struct placement_driver *driver, const struct history_hold *hold) {
-    return placement_role_copy_takes(hold, driver->state.range_version) &&
-           feature_is_on(FEATURE_RESTORED_PLACEMENT, driver->state.range_version);
-}
-
 void placement_driver_allow_for_copies(const struct placement_driver *driver,
                                        struct history_hold *asked) {
-    if (asked->kind != HISTORY_HOLD_FEED || !needs_copies(driver, asked) || !asked->lifetime_ms)
+    if (asked->kind != HISTORY_HOLD_FEED ||
+        !placement_role_copy_takes(asked, driver->state.range_version) || !asked->lifetime_ms)
         return;
     /* A node that has died is awaited until it counts as down. One heartbeat takes the copy to the
      * others, and another is left for the feed's first mark. */
@@ -109,7 +102,7 @@ void placement_driver_allow_for_copies(const struct placement_driver *driver,
 bool placement_driver_awaits_copies(struct placement_driver *driver,
                                     const struct history_hold *hold) {
     const struct placement_state *state = &driver->state;
-    if (!needs_copies(driver, hold)) return false;
+    if (!placement_role_copy_takes(hold, driver->state.range_version)) return false;
     const bool is_of_feed = hold->kind == HISTORY_HOLD_FEED;
     uint32_t live = 0;
     uint32_t copies = 0;

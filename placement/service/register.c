@@ -188,9 +188,6 @@ static void propose(const struct register_call *call) {
     /* An older member would raise the cluster version by it (cluster_version.h). */
     if (command.registration.range_version > CLUSTER_VERSION_AUTOMATIC)
         command.registration.range_version = CLUSTER_VERSION_AUTOMATIC;
-    /* The backup of a restored placement may be older than the upgrade. */
-    if (!feature_is_on(FEATURE_COPY_CHECKS, driver->state.range_version))
-        command.registration.predecessor = 0;
     if (driver->waiter_count >= PLACEMENT_WAITERS_MAX) {
         answer(call, STATUS_BUSY, RETRY_MS);
         return;

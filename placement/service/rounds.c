@@ -104,9 +104,6 @@ static void begin_survey(struct placement_driver *driver) {
         settings.values.balance_interval_ms = 0;
         settings.values.node_moves_max *= EMPTY_MOVES_FACTOR;
     }
-    /* Much copying would be unwelcome during an upgrade, which may yet be rolled back. */
-    if (!feature_is_on(FEATURE_FEW_PEERS, driver->state.range_version))
-        settings.values.paused |= 1U << PLAN_PEERS;
     placement_survey_begin(&planning->next_survey, &planning->survey, &driver->state, &driver->view,
                            &settings, driver->now_us, driver->config.silence_ms * 1000);
     planning->next_survey.view.filling = filling;
@@ -187,14 +184,13 @@ static void choose_size(struct placement_driver *driver, struct slice key, struc
 }
 
 /* The choices are kept up to date behind a size that a person has set, so that resetting that one
- * does not set off splits. Nodes tell their workers from cluster version 8 on. */
+ * does not set off splits. */
 static void choose_range_sizes(struct placement_driver *driver) {
     const struct placement_option_set *options = &driver->state.options;
     choose_size(driver, PLACEMENT_CHOSEN_SIZE_KEY, placement_settings_chosen_size(options),
                 plan_choose_range_bytes);
-    if (feature_is_on(FEATURE_SPLIT_COSTS, driver->state.range_version))
-        choose_size(driver, COHESIVE_SIZE_KEY, placement_settings_cohesive_size(options),
-                    plan_choose_cohesive_bytes);
+    choose_size(driver, COHESIVE_SIZE_KEY, placement_settings_cohesive_size(options),
+                plan_choose_cohesive_bytes);
 }
 
 static void finish_round(struct placement_driver *driver) {

@@ -112,8 +112,8 @@ void placement_driver_note_synced(struct placement_driver *driver);
 void placement_driver_tell_history(struct placement_driver *driver,
                                    const struct placement_heartbeat_request *request,
                                    struct placement_heartbeat_reply *reply);
-/* A live node that has not confirmed the phase; 0: there is none. From cluster version 8 on, most
- * of them must have stored it too. */
+/* A live node that has not confirmed the phase; 0: there is none. Most of them
+ * must have stored it too. */
 uint64_t placement_driver_node_behind_restore(struct placement_driver *driver);
 
 /* recall.c: a placement that was restored from a backup adopts the nodes' copies of the role

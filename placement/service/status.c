@@ -67,9 +67,8 @@ enum status placement_driver_ranges(struct placement_driver *driver, uint64_t no
         .version = first_version(driver) + driver->view.version,
         .born = driver->state.born,
         .tls_only_ms = placement_driver_lease_tls_only(driver),
+        .unfit = placement_driver_unfit(driver),
     };
-    if (feature_is_on(FEATURE_SERVICE_REPORTS, map.cluster_version))
-        map.unfit = placement_driver_unfit(driver);
     if (!query->without_nodes) map.nodes = placement_driver_addresses(driver, &map.node_count);
     struct placement_ranges_query own = *query;
     uint64_t first = first_version(driver);

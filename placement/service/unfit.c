@@ -4,9 +4,7 @@
 /* The drained come from the state, so that no order is ahead of them. */
 struct placement_unfit placement_driver_unfit(const struct placement_driver *driver) {
     const struct placement_state *state = &driver->state;
-    if (!feature_is_on(FEATURE_FITNESS, state->range_version)) return (struct placement_unfit){0};
     struct placement_unfit unfit = driver->view.unfit;
-    if (!feature_is_on(FEATURE_SERVICE_REPORTS, state->range_version)) return unfit;
     for (uint32_t i = 0; i < state->node_count && unfit.drained_count < PLACEMENT_UNFIT_MAX; i++) {
         const struct placement_node *node = &state->nodes[i];
         if (node->state == PLACEMENT_NODE_DRAINING || node->state == PLACEMENT_NODE_REMOVING)

@@ -197,7 +197,6 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
     response.promoted_ts = reply->phase.promoted_ts;
     response.role_copy = rpc_bytes_from_slice(reply->role_copy);
     response.all_current = reply->all_current;
-    response.spreading = reply->spreading;
     response.settings = rpc_bytes_from_slice(reply->settings);
     response.range_ids_count = reply->range_ids_count;
     response.range_version = reply->range_version;

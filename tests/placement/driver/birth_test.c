@@ -7,7 +7,10 @@
 TestSuite(placement_birth, .init = calls_begin_unborn, .fini = calls_end);
 
 static bool nodes_hear_of_spreading(void) {
-    return call_heartbeat((struct placement_heartbeat_request){.node_id = 1}).spreading;
+    struct cluster_settings heard = {0};
+    settings_set_list(&heard,
+                      call_heartbeat((struct placement_heartbeat_request){.node_id = 1}).settings);
+    return heard.spread_leases;
 }
 
 Test(placement_birth, the_flag_turns_spreading_on_once) {
