@@ -119,7 +119,7 @@ const (
 	Refusal_REFUSAL_REQUEST_ID_REUSED Refusal = 6
 	// The write would look at too much: each guard and operation counts 1, and each full KiB of a
 	// value looked at 1 more. The limit is 20,000. The guards `unchanged` and `version` look at no
-	// value; before cluster version 10 they do, and each key in an interval counts too.
+	// value.
 	// `index` says where it was passed: guards first, operations behind them.
 	Refusal_REFUSAL_WORK Refusal = 8
 	// `index` says which guard asks whether something is `unchanged` since a version from before the
@@ -227,7 +227,7 @@ func (HoldState) EnumDescriptor() ([]byte, []int) {
 type Reason int32
 
 const (
-	// The server is of release 0.2.0 or older.
+	// None was stated.
 	Reason_REASON_NONE Reason = 0
 	// The code says all that is known.
 	Reason_REASON_OTHER Reason = 1
@@ -828,8 +828,8 @@ type ScanRequest struct {
 	// For client libraries that run transactions themselves; all others use `lock` of Transact. The
 	// scan then reads nothing: the claim keeps writers out of the interval. ACQUIRE is answered once
 	// it does. Only ACQUIRE, RENEW and RELEASE are allowed. RELEASE ends all intervals of the claim,
-	// but only at this server, so send it wherever the others went. Servers before 0.7.0 refuse this
-	// field. While another claim overlaps it, ACQUIRE may instead get one row, whose `version` is 0 or 2
+	// but only at this server, so send it wherever the others went.
+	// While another claim overlaps it, ACQUIRE may instead get one row, whose `version` is 0 or 2
 	// as in Claim.
 	Claim                *Claim   `protobuf:"bytes,12,opt,name=claim,proto3" json:"claim,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
@@ -1015,7 +1015,7 @@ type ScanResponse struct {
 	NextPageToken []byte `protobuf:"bytes,5,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	// When there is more: about how many ranges it lies in, as a measure of progress. 0: unknown.
 	RangesLeft uint32 `protobuf:"varint,6,opt,name=ranges_left,json=rangesLeft,proto3" json:"ranges_left,omitempty"`
-	// As far as the server knows it. 0 from release 0.6.0 and older.
+	// As far as the server knows it.
 	ClusterVersion       uint32   `protobuf:"varint,7,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -2065,8 +2065,7 @@ type Operation struct {
 	// See SAFEGUARDS. A step of a hold cannot have it.
 	MayDamageLedgers bool `protobuf:"varint,8,opt,name=may_damage_ledgers,json=mayDamageLedgers,proto3" json:"may_damage_ledgers,omitempty"`
 	// Of a put or an insert: the key is deleted so long after the write, unless it is written again.
-	// At least 1000; 0: it stays. It needs cluster version 10, and servers before 0.7.0 refuse this
-	// field. A step of a hold or of a transfer cannot have it.
+	// At least 1000; 0: it stays. A step of a hold or of a transfer cannot have it.
 	TtlMs                uint64   `protobuf:"varint,9,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -2222,8 +2221,7 @@ func (*Operation) XXX_OneofWrappers() []interface{} {
 
 type Remove struct {
 	// The caller has read a value of the key, and guards it as `unchanged`, so replicas need not read
-	// it again. If the key has no value, watches may see a deletion all the same. Needs cluster
-	// version 10.
+	// it again. If the key has no value, watches may see a deletion all the same.
 	HasValue             bool     `protobuf:"varint,1,opt,name=has_value,json=hasValue,proto3" json:"has_value,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -2274,7 +2272,6 @@ type Add struct {
 	// The add returns no result. In exchange it need not wait for open transactions that add to the
 	// key in the same way. For hot keys in writes over several ranges; the bounds hold all the same.
 	Escrow bool `protobuf:"varint,4,opt,name=escrow,proto3" json:"escrow,omitempty"`
-	// The fields below need cluster version 7.
 	// With this, the key's number, the sum and the bounds may have 128 bits too.
 	WideDelta string `protobuf:"bytes,5,opt,name=wide_delta,json=wideDelta,proto3" json:"wide_delta,omitempty"`
 	// Leaves an entry in the key's journal: the version, the delta, the sum after it, and the note.
@@ -2285,7 +2282,7 @@ type Add struct {
 	// A key without a value is refused (REFUSAL_MISSING).
 	MustExist bool `protobuf:"varint,8,opt,name=must_exist,json=mustExist,proto3" json:"must_exist,omitempty"`
 	// In the reservation of a hold: if the key has been deleted, this add's give-back is dropped, and
-	// the hold ends all the same. It has no effect in other writes. Needs cluster version 8.
+	// the hold ends all the same. It has no effect in other writes.
 	GiveBackIfExists     bool     `protobuf:"varint,9,opt,name=give_back_if_exists,json=giveBackIfExists,proto3" json:"give_back_if_exists,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -2435,7 +2432,6 @@ type WriteRequest struct {
 	Operations []*Operation `protobuf:"bytes,3,rep,name=operations,proto3" json:"operations,omitempty"`
 	Priority   Priority     `protobuf:"varint,4,opt,name=priority,proto3,enum=flotilla.v1.Priority" json:"priority,omitempty"`
 	// For client libraries: the `age` of a Claim with this request id that holds the operations' keys.
-	// Older routers refuse it, so send it only to one that has answered a Claim with values.
 	ClaimAge uint64 `protobuf:"varint,5,opt,name=claim_age,json=claimAge,proto3" json:"claim_age,omitempty"`
 	// See IDEMPOTENCY KEYS. With it, guards and operations may both be left out. Leave out `request_id`,
 	// unless the first guard is an `anchor`: then it names the claims, and a failed guard is a conflict,
@@ -2443,7 +2439,6 @@ type WriteRequest struct {
 	IdempotencyKey []byte `protobuf:"bytes,6,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	// With `idempotency_key`: up to 1,024 bytes that are stored with the outcome if the write is done.
 	Result []byte `protobuf:"bytes,7,opt,name=result,proto3" json:"result,omitempty"`
-	// The fields below need cluster version 7.
 	// With `idempotency_key`: up to 1,024 bytes that say what was asked for, such as the payer, the
 	// payee and the amount. A repeat with another fingerprint is REFUSAL_MISMATCH, whatever its steps.
 	// So is a repeat if only one of the two runs has this field, or only one has the next.
@@ -2454,7 +2449,7 @@ type WriteRequest struct {
 	HoldEnds []*HoldEnd `protobuf:"bytes,10,rep,name=hold_ends,json=holdEnds,proto3" json:"hold_ends,omitempty"`
 	// With `idempotency_key`: the key of one of the operations, such as the payer's account. The outcome
 	// is kept there, so a repeat must have the same scope. Only in Write, and not with `result` or
-	// `hold_ends`. It needs cluster version 8. With an `anchor` guard it is as in Begin.
+	// `hold_ends`. With an `anchor` guard it is as in Begin.
 	Scope []byte `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
 	// For client libraries, with a lone put that has `ttl_ms`: the id of the lease that they grant for
 	// it where the cluster refuses `ttl_ms`. This write and that WriteWithLease then repeat each other.
@@ -2663,8 +2658,8 @@ type WriteResponse struct {
 	WideNumbers []string `protobuf:"bytes,14,rep,name=wide_numbers,json=wideNumbers,proto3" json:"wide_numbers,omitempty"`
 	// Refused by a step or give-back of a hold in `hold_ends`: its key. Empty if it is `replayed`.
 	HoldKey []byte `protobuf:"bytes,15,opt,name=hold_key,json=holdKey,proto3" json:"hold_key,omitempty"`
-	// Refused by an `unchanged` guard on an interval: a key of it that was written. Empty before
-	// cluster version 10, and it may be empty if it is `replayed`.
+	// Refused by an `unchanged` guard on an interval: a key of it that was written. It may be
+	// empty if it is `replayed`.
 	WrittenKey []byte `protobuf:"bytes,16,opt,name=written_key,json=writtenKey,proto3" json:"written_key,omitempty"`
 	// For client libraries; replayed to an `anchor` write with a `scope`, from cluster version 11. If you
 	// have sent this very request before and have heard no outcome, then this outcome is its own.
@@ -2857,8 +2852,7 @@ type RoleResponse struct {
 	Switched bool `protobuf:"varint,2,opt,name=switched,proto3" json:"switched,omitempty"`
 	// It is open, but was never promoted and never had a continuous backup, so no standby follows it.
 	// It may be an old primary that was emptied. A client with two clusters first asks the other one.
-	Unproven bool `protobuf:"varint,3,opt,name=unproven,proto3" json:"unproven,omitempty"`
-	// These two are 0 if the server is of release 0.4.0 or older.
+	Unproven       bool   `protobuf:"varint,3,opt,name=unproven,proto3" json:"unproven,omitempty"`
 	ClusterVersion uint32 `protobuf:"varint,4,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
 	// A version that the cluster has reached, up to a second ago.
 	Reached uint64 `protobuf:"varint,5,opt,name=reached,proto3" json:"reached,omitempty"`
@@ -2942,7 +2936,7 @@ type LookUpRequest struct {
 	// That of the write, if it had one. It needs permission to read, write or append to that key.
 	Scope []byte `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
 	// The user who has made the write, since each has idempotency keys of its own. Empty: the caller.
-	// Another user's name needs `admin` on the cluster. Servers of release 0.4.0 refuse this field.
+	// Another user's name needs `admin` on the cluster.
 	Owner                string   `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -3345,7 +3339,7 @@ type BalanceResponse struct {
 	// deadline. After that, this is the moment that was reached, and the sum is not `exact`.
 	At uint64 `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
 	// The key has no value now, and no journal: the counter never existed, or was deleted with all its
-	// entries. Servers of release 0.4.0 never set this.
+	// entries.
 	Missing              bool     `protobuf:"varint,5,opt,name=missing,proto3" json:"missing,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -3420,7 +3414,6 @@ type LeaseRequest struct {
 	WithKeys bool   `protobuf:"varint,3,opt,name=with_keys,json=withKeys,proto3" json:"with_keys,omitempty"`
 	// With a request id, a repeated call gets the first answer.
 	Write *WriteRequest `protobuf:"bytes,4,opt,name=write,proto3" json:"write,omitempty"`
-	// The fields below need cluster version 6.
 	// ReserveHold: the hold's steps. They are up to 100 operations with 64 KiB of keys and values,
 	// which only the confirmation does, behind its `write`. If one is refused, the hold stays open.
 	OnConfirm []*Operation `protobuf:"bytes,5,rep,name=on_confirm,json=onConfirm,proto3" json:"on_confirm,omitempty"`
@@ -3428,7 +3421,6 @@ type LeaseRequest struct {
 	Keep []*Amount `protobuf:"bytes,6,rep,name=keep,proto3" json:"keep,omitempty"`
 	// and one for each add among its steps.
 	StepAmounts []*Amount `protobuf:"bytes,7,rep,name=step_amounts,json=stepAmounts,proto3" json:"step_amounts,omitempty"`
-	// The fields below need cluster version 7.
 	// ReserveHold: steps that are done atomically with the give-back of a release, and of a lapse, within
 	// the limits of `on_confirm`. If one is refused, the amounts return without them (`steps_skipped`).
 	OnRelease []*Operation `protobuf:"bytes,8,rep,name=on_release,json=onRelease,proto3" json:"on_release,omitempty"`
@@ -3439,8 +3431,7 @@ type LeaseRequest struct {
 	// amount. All adds of the reservation and of `on_confirm` must be of that one amount, up or down.
 	KeepAmount string `protobuf:"bytes,11,opt,name=keep_amount,json=keepAmount,proto3" json:"keep_amount,omitempty"`
 	// ListHolds: only the holds that give back to this key, or have a step on it. It needs permission to
-	// read the key. A page looks at up to 10,000 holds, so it may be empty and have `more`. Servers of
-	// release 0.4.0 refuse this field.
+	// read the key. A page looks at up to 10,000 holds, so it may be empty and have `more`.
 	Key                  []byte   `protobuf:"bytes,12,opt,name=key,proto3" json:"key,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -3805,8 +3796,7 @@ type LeaseResponse struct {
 	RefusedKey []byte `protobuf:"bytes,8,opt,name=refused_key,json=refusedKey,proto3" json:"refused_key,omitempty"`
 	// RELEASED, LAPSED: a step of that end was refused, so the amounts have returned without the steps.
 	StepsSkipped bool `protobuf:"varint,9,opt,name=steps_skipped,json=stepsSkipped,proto3" json:"steps_skipped,omitempty"`
-	// ListHolds: this page leaves out holds of other users; with `key`, some that touch it. Servers of
-	// release 0.4.0 leave them out without setting this.
+	// ListHolds: this page leaves out holds of other users; with `key`, some that touch it.
 	OthersLeftOut bool `protobuf:"varint,10,opt,name=others_left_out,json=othersLeftOut,proto3" json:"others_left_out,omitempty"`
 	// A list with `more`: the `id` for the next page.
 	ResumeId             int64    `protobuf:"varint,11,opt,name=resume_id,json=resumeId,proto3" json:"resume_id,omitempty"`
@@ -5070,7 +5060,7 @@ type Begin struct {
 	SameSteps   bool   `protobuf:"varint,10,opt,name=same_steps,json=sameSteps,proto3" json:"same_steps,omitempty"`
 	// With `idempotency_key`: a key that the user may read, best one that the transaction writes. The
 	// outcome is kept there, so a repeat and LookUp must have the same scope. The commit then stores no
-	// `result`. It needs cluster version 10.
+	// `result`.
 	Scope                []byte   `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -5246,12 +5236,12 @@ type TransactRequest struct {
 	// Of a write: the key of each put and insert is attached to this lease, as by WriteWithLease. If
 	// the lease ends before the commit, nothing is written (see `lease_ended` in Outcome).
 	Lease int64 `protobuf:"varint,9,opt,name=lease,proto3" json:"lease,omitempty"`
-	// Servers before 0.7.0 refuse the two fields below. A read has at most one of them and `for_update`.
+	// A read has at most one of the two fields below and `for_update`.
 	// Of a read: it causes no conflict, whatever is written to its keys.
 	Snapshot bool `protobuf:"varint,10,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// Of a scan: it first keeps writers out of its whole interval, until the transaction ends, and then
 	// shows the newest values. Later pages of that interval have this field too, and take no further
-	// lock. It needs permission to write the interval, and cluster version 10. From version 11 on, it
+	// lock. It needs permission to write the interval. From cluster version 11 on, it
 	// waits for the locked scans that overlap it, until the transaction's deadline at most.
 	Lock                 bool     `protobuf:"varint,11,opt,name=lock,proto3" json:"lock,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
@@ -5439,13 +5429,13 @@ type TransactResponse struct {
 	// Set in every answer if the stream has the header `flotilla-heartbeats: 1`. From the first lock
 	// for update on, the server then sends about two heartbeats a second while a step is unanswered.
 	// They tell a long wait from a frozen server, which pings cannot do behind a proxy. With
-	// `flotilla-heartbeats: 2`, servers after release 0.4.0 send them for every step.
+	// `flotilla-heartbeats: 2`, servers send them for every step.
 	SendsHeartbeats bool `protobuf:"varint,6,opt,name=sends_heartbeats,json=sendsHeartbeats,proto3" json:"sends_heartbeats,omitempty"`
 	// This message is such a heartbeat, and has no other field. The answer is still to come.
 	Heartbeat bool `protobuf:"varint,7,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"`
 	// Of a scan: the interval that must now be unchanged at the commit, if `unread` may take from it.
 	Guarded *Interval `protobuf:"bytes,8,opt,name=guarded,proto3" json:"guarded,omitempty"`
-	// The version that the transaction reads; 0: none yet, or a server before 0.7.0. A transaction
+	// The version that the transaction reads; 0: none yet. A transaction
 	// without writes, locks or an earlier attempt may roll back instead of committing, and has taken
 	// effect at this version.
 	Snapshot             uint64   `protobuf:"varint,9,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
@@ -5599,7 +5589,7 @@ type Outcome struct {
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	// REFUSED: why.
 	Refusal Refusal `protobuf:"varint,3,opt,name=refusal,proto3,enum=flotilla.v1.Refusal" json:"refusal,omitempty"`
-	// CONFLICT: the key that was written; of an interval before cluster version 10, its start.
+	// CONFLICT: the key that was written.
 	// REFUSED: at which key. ABORTED by Status, and `absent_at_anchor`: the anchor that was asked.
 	Key  []byte `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
 	Text string `protobuf:"bytes,5,opt,name=text,proto3" json:"text,omitempty"`
@@ -6162,14 +6152,14 @@ type KeyValueClient interface {
 	// consistent cut by default; see `page_token`.
 	Scan(ctx context.Context, in *ScanRequest, opts ...grpc.CallOption) (*ScanResponse, error)
 	// The exact number of keys in an interval at one version, a part at a time. This method and the
-	// next two need the permission of a scan of the interval, and cluster version 10.
+	// next two need the permission of a scan of the interval.
 	Count(ctx context.Context, in *CountRequest, opts ...grpc.CallOption) (*CountResponse, error)
 	// About how many rows and bytes a scan of the interval would return. It reads a small sample.
 	Estimate(ctx context.Context, in *EstimateRequest, opts ...grpc.CallOption) (*EstimateResponse, error)
 	// Keys that divide an interval into parts of about equal bytes, by a sample.
 	SplitKeys(ctx context.Context, in *SplitKeysRequest, opts ...grpc.CallOption) (*SplitKeysResponse, error)
 	// A version to read `at`, which shows every write that was acknowledged before the call. Any user
-	// may ask. It needs cluster version 10.
+	// may ask.
 	CurrentVersion(ctx context.Context, in *CurrentVersionRequest, opts ...grpc.CallOption) (*CurrentVersionResponse, error)
 	// Sets a value.
 	Put(ctx context.Context, in *PutRequest, opts ...grpc.CallOption) (*PutResponse, error)
@@ -6217,8 +6207,7 @@ type KeyValueClient interface {
 	// used up; or UNKNOWN: ask again, unless `absent_at_anchor` is set. It tells of whichever request has
 	// used the id at that anchor, and only of the caller's own ids.
 	Status(ctx context.Context, in *OutcomeRequest, opts ...grpc.CallOption) (*Outcome, error)
-	// Creates a lease of `ttl_ms`, with `id` or a random one. Leases and holds (docs/leases.md) need
-	// cluster version 5.
+	// Creates a lease of `ttl_ms`, with `id` or a random one. See docs/leases.md.
 	GrantLease(ctx context.Context, in *LeaseRequest, opts ...grpc.CallOption) (*LeaseResponse, error)
 	// Restarts the time to live of the lease `id`.
 	RenewLease(ctx context.Context, in *LeaseRequest, opts ...grpc.CallOption) (*LeaseResponse, error)
@@ -6234,7 +6223,7 @@ type KeyValueClient interface {
 	// WriteWithLease for a put whose key must be absent: DONE, and `write.version` is the fencing token;
 	// REFUSED, while it is not this waiter's turn; or NOT_FOUND. After a failure, repeat the call or
 	// revoke the lease: the waiter may be in line, or have the key. To unlock, revoke the lease or delete
-	// the key. Before cluster version 6 it fails with UNIMPLEMENTED.
+	// the key.
 	Lock(ctx context.Context, in *LockRequest, opts ...grpc.CallOption) (*LeaseResponse, error)
 	// Applies `write`. Its adds are undone after `ttl_ms`, unless the hold is confirmed first.
 	// The confirmation also does the operations `on_confirm`. A repeat is DONE even if the hold has ended
@@ -6248,8 +6237,7 @@ type KeyValueClient interface {
 	// The holds after `id`; with `key`, those that touch it. A user gets only its own, unless it has
 	// `admin` on the cluster (see `others_left_out`).
 	ListHolds(ctx context.Context, in *LeaseRequest, opts ...grpc.CallOption) (*LeaseResponse, error)
-	// What became of the hold `id`. The result is NOT_FOUND only if the state is UNKNOWN. This method
-	// and the next need cluster version 6.
+	// What became of the hold `id`. The result is NOT_FOUND only if the state is UNKNOWN.
 	GetHold(ctx context.Context, in *LeaseRequest, opts ...grpc.CallOption) (*LeaseResponse, error)
 	// Makes the open hold `id` last for at least `ttl_ms` from now.
 	ExtendHold(ctx context.Context, in *LeaseRequest, opts ...grpc.CallOption) (*LeaseResponse, error)
@@ -6632,14 +6620,14 @@ type KeyValueServer interface {
 	// consistent cut by default; see `page_token`.
 	Scan(context.Context, *ScanRequest) (*ScanResponse, error)
 	// The exact number of keys in an interval at one version, a part at a time. This method and the
-	// next two need the permission of a scan of the interval, and cluster version 10.
+	// next two need the permission of a scan of the interval.
 	Count(context.Context, *CountRequest) (*CountResponse, error)
 	// About how many rows and bytes a scan of the interval would return. It reads a small sample.
 	Estimate(context.Context, *EstimateRequest) (*EstimateResponse, error)
 	// Keys that divide an interval into parts of about equal bytes, by a sample.
 	SplitKeys(context.Context, *SplitKeysRequest) (*SplitKeysResponse, error)
 	// A version to read `at`, which shows every write that was acknowledged before the call. Any user
-	// may ask. It needs cluster version 10.
+	// may ask.
 	CurrentVersion(context.Context, *CurrentVersionRequest) (*CurrentVersionResponse, error)
 	// Sets a value.
 	Put(context.Context, *PutRequest) (*PutResponse, error)
@@ -6687,8 +6675,7 @@ type KeyValueServer interface {
 	// used up; or UNKNOWN: ask again, unless `absent_at_anchor` is set. It tells of whichever request has
 	// used the id at that anchor, and only of the caller's own ids.
 	Status(context.Context, *OutcomeRequest) (*Outcome, error)
-	// Creates a lease of `ttl_ms`, with `id` or a random one. Leases and holds (docs/leases.md) need
-	// cluster version 5.
+	// Creates a lease of `ttl_ms`, with `id` or a random one. See docs/leases.md.
 	GrantLease(context.Context, *LeaseRequest) (*LeaseResponse, error)
 	// Restarts the time to live of the lease `id`.
 	RenewLease(context.Context, *LeaseRequest) (*LeaseResponse, error)
@@ -6704,7 +6691,7 @@ type KeyValueServer interface {
 	// WriteWithLease for a put whose key must be absent: DONE, and `write.version` is the fencing token;
 	// REFUSED, while it is not this waiter's turn; or NOT_FOUND. After a failure, repeat the call or
 	// revoke the lease: the waiter may be in line, or have the key. To unlock, revoke the lease or delete
-	// the key. Before cluster version 6 it fails with UNIMPLEMENTED.
+	// the key.
 	Lock(context.Context, *LockRequest) (*LeaseResponse, error)
 	// Applies `write`. Its adds are undone after `ttl_ms`, unless the hold is confirmed first.
 	// The confirmation also does the operations `on_confirm`. A repeat is DONE even if the hold has ended
@@ -6718,8 +6705,7 @@ type KeyValueServer interface {
 	// The holds after `id`; with `key`, those that touch it. A user gets only its own, unless it has
 	// `admin` on the cluster (see `others_left_out`).
 	ListHolds(context.Context, *LeaseRequest) (*LeaseResponse, error)
-	// What became of the hold `id`. The result is NOT_FOUND only if the state is UNKNOWN. This method
-	// and the next need cluster version 6.
+	// What became of the hold `id`. The result is NOT_FOUND only if the state is UNKNOWN.
 	GetHold(context.Context, *LeaseRequest) (*LeaseResponse, error)
 	// Makes the open hold `id` last for at least `ttl_ms` from now.
 	ExtendHold(context.Context, *LeaseRequest) (*LeaseResponse, error)

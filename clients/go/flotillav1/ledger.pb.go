@@ -1850,8 +1850,6 @@ type NewTransfer struct {
 	Operations []*Operation `protobuf:"bytes,8,rep,name=operations,proto3" json:"operations,omitempty"`
 	// Only in ImportTransfers: when it happened, in milliseconds since 1970.
 	TimeMs uint64 `protobuf:"varint,9,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	// The next three, adjustments and chosen amounts need cluster version 9.
-	//
 	// Of a transfer, posting or reversal that has happened elsewhere already: it passes floors, ceilings and
 	// freezes. One forced posting may follow an expiry. It needs `ledger-force`.
 	Forced bool `protobuf:"varint,10,opt,name=forced,proto3" json:"forced,omitempty"`
@@ -2024,8 +2022,7 @@ type TransferBatchRequest struct {
 	Ledger    string         `protobuf:"bytes,1,opt,name=ledger,proto3" json:"ledger,omitempty"`
 	Transfers []*NewTransfer `protobuf:"bytes,2,rep,name=transfers,proto3" json:"transfers,omitempty"`
 	// A transfer that awaits the import of an account gets the result UNKNOWN. Without this, the call fails
-	// with UNAVAILABLE once the others are decided. Servers up to 0.6.0 refuse it with INVALID_ARGUMENT; send
-	// them the request again without it.
+	// with UNAVAILABLE once the others are decided.
 	WithUnknown          bool     `protobuf:"varint,3,opt,name=with_unknown,json=withUnknown,proto3" json:"with_unknown,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -2086,7 +2083,7 @@ type ImportTransfersRequest struct {
 	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// See CHANGE IDS above. It belongs to the ledger. A dry run has none.
 	ChangeId string `protobuf:"bytes,4,opt,name=change_id,json=changeId,proto3" json:"change_id,omitempty"`
-	// The rest is for `flotilla ledger import`, and needs cluster version 10. Programs leave it out.
+	// The rest is for `flotilla ledger import`. Programs leave it out.
 	// layers/ledger/rows/imports.h has the formats. The call is INVALID if a discard has ended this draft.
 	Draft uint64 `protobuf:"varint,5,opt,name=draft,proto3" json:"draft,omitempty"`
 	// In a call without transfers: the trace of an import that begins.
@@ -3547,7 +3544,7 @@ type LedgerClient interface {
 	ArchiveEntries(ctx context.Context, in *ArchiveEntriesRequest, opts ...grpc.CallOption) (*AccountResponse, error)
 	// One step of removing the `data` of an account, of all transfers that name it so far, and of their
 	// postings and reversals. Call it with each answer's cursor, until that is empty. The steps read all
-	// transfers of the ledger. It needs `ledger-admin`, and cluster version 9.
+	// transfers of the ledger. It needs `ledger-admin`.
 	RedactAccount(ctx context.Context, in *RedactAccountRequest, opts ...grpc.CallOption) (*RedactAccountResponse, error)
 }
 
@@ -3747,7 +3744,7 @@ type LedgerServer interface {
 	ArchiveEntries(context.Context, *ArchiveEntriesRequest) (*AccountResponse, error)
 	// One step of removing the `data` of an account, of all transfers that name it so far, and of their
 	// postings and reversals. Call it with each answer's cursor, until that is empty. The steps read all
-	// transfers of the ledger. It needs `ledger-admin`, and cluster version 9.
+	// transfers of the ledger. It needs `ledger-admin`.
 	RedactAccount(context.Context, *RedactAccountRequest) (*RedactAccountResponse, error)
 }
 
