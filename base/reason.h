@@ -24,10 +24,4 @@ enum reason {
 const char *reason_name(enum reason reason); /* "NOT_WRITTEN"; "OTHER" for NONE too */
 enum reason reason_from_name(struct slice name);
 
-/* Releases up to 0.2.0 state no reasons. The following read their texts, and are called only where
- * a failure without a reason arrives. NONE, or 0: the text does not say. */
-enum reason reason_of_released_text(struct slice text);
-/* The internal protocol of a peer that has refused ours. */
-uint32_t reason_protocol_of_released_text(struct slice text);
-
 #endif

@@ -44,7 +44,6 @@ struct range_session {
     /* Whether so many replies wait to be taken that large ones are withheld. Called on worker
      * threads. NULL: never. */
     bool (*is_behind)(struct range_session *session);
-    bool reads_reasons; /* constant; routers up to 0.2.0 cannot decode a reply that has one */
 };
 
 /* Messages to other nodes. Losing a frame is allowed, reordering too; blocking is not. Called on

@@ -222,13 +222,13 @@ static void on_unknown(struct router_part *part) {
 }
 
 static void on_invalid(struct router_part *part, const struct range_reply *reply) {
-    enum reason reason = reply->reason ? reply->reason : reason_of_released_text(reply->text);
+    const enum reason reason = reply->reason;
     const struct router_reply told = {
         .code = ROUTER_INVALID, .reason = reason, .text = reply->text};
     part->call->met_standby = reason == REASON_STANDBY;
     if ((reason == REASON_COMPACTED || reason == REASON_FUTURE) && !router_call_changes(part->call))
         router_call_finish(part->call, &told);
-    else if (reply->reason == REASON_NOT_WRITTEN) /* it will pass, but no lock is to await that */
+    else if (reason == REASON_NOT_WRITTEN) /* it will pass, but no lock is to await that */
         router_part_refuse(part, ROUTER_UNAVAILABLE, reply->text);
     else
         router_part_refuse(part, ROUTER_INVALID, reply->text);

@@ -211,7 +211,6 @@ static void open_session(void *ctx, struct rpc_stream *stream) {
     if (principal->kind == PRINCIPAL_USER) session->base.user = slice_from_text(principal->name);
     session->base.of_server =
         principal->kind == PRINCIPAL_ROUTER || principal->kind == PRINCIPAL_NODE;
-    session->base.reads_reasons = true;
     atomic_init(&session->refs, 1);
     session->door = door;
     session->stream = rpc_stream_ref(stream);

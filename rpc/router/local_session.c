@@ -89,11 +89,8 @@ struct rpc_local_session *rpc_local_session_new(struct rpc_loop *loop,
                                                 void (*deliver)(void *ctx, struct slice frame),
                                                 void *ctx) {
     struct rpc_local_session *session = MEMORY_NEW(struct rpc_local_session);
-    session->base = (struct range_session){.send = gather,
-                                           .retain = retain,
-                                           .release = release,
-                                           .is_behind = is_behind,
-                                           .reads_reasons = true};
+    session->base = (struct range_session){
+        .send = gather, .retain = retain, .release = release, .is_behind = is_behind};
     atomic_init(&session->refs, 1);
     session->loop = loop;
     session->deliver = deliver;

@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "rpc/link/protocol_probe.h"
+#include "rpc/link/node_probe.h"
 
 #define RECORD_KEY SLICE_LITERAL("\0l")
 #define RECORD_VERSION 1U
@@ -26,9 +26,8 @@ static enum status load(struct storage_engine *engine, struct buf *address,
 
 static enum status check_address(struct rpc_loop *loop, const struct placement_identity *identity,
                                  const char *address, struct buf *error) {
-    const struct rpc_protocol_probe probe = {.cluster_id = identity->cluster_id,
-                                             .timeout_us = PROBE_TIMEOUT_US};
-    if (!address[0] || rpc_protocol_probe_node(loop, &probe, address) != identity->node_id)
+    if (!address[0] ||
+        rpc_probe_node(loop, identity->cluster_id, address, PROBE_TIMEOUT_US) != identity->node_id)
         return STATUS_OK;
     buf_printf(error,
                "node %" PRIu64 " is running at %s with a copy of this data directory: start this "

@@ -5,7 +5,6 @@
 #include "rpc/grpc/trailers.h"
 #include "rpc/grpc/wire.h"
 #include "rpc/link/frame.h"
-#include "rpc/link/other_protocol.h"
 #include "rpc/router/relay.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -69,9 +68,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     read_trailers(data, size);
     name_target(data, size);
     walk_fields(data, size);
-    ASSERT_CMP(rpc_protocol_of_refusal(
-                   &(struct rpc_status){RPC_FAILED_PRECONDITION, slice_make(data, size)}),
-               <, 1000000000);
     walk_frames(data, size);
     return 0;
 }

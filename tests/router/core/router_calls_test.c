@@ -137,15 +137,13 @@ Test(router_calls, a_timeout_of_the_node_means_that_nothing_changed) {
     ENDED(put, TIMEOUT, "this attempt changed nothing");
 }
 
-Test(router_calls, the_text_of_a_node_counts_only_without_a_reason) {
+Test(router_calls, the_reason_of_a_node_counts_and_not_its_text) {
     const struct {
         const char *text;
         enum reason sent, told;
     } cases[] = {
         {"reworded", REASON_COMPACTED, REASON_COMPACTED},
         {"reworded", REASON_FUTURE, REASON_FUTURE},
-        {"the read is too old: it asks", REASON_NONE, REASON_COMPACTED},
-        {"the timestamp 9 has not been issued yet", REASON_NONE, REASON_FUTURE},
         {"the read is too old: it asks", REASON_OTHER, REASON_NONE},
         {"the read is too old: it asks", (enum reason)200, REASON_NONE},
     };

@@ -2,7 +2,6 @@
 #include <criterion/criterion.h>
 
 #include "rpc/link/handshake.h"
-#include "rpc/link/other_protocol.h"
 
 static const struct rpc_identity self = {.cluster_id = 77, .node_id = 2};
 
@@ -83,23 +82,4 @@ Test(rpc_handshake, refuses_each_wrong_server_with_both_values) {
     cr_assert_eq(check_server((struct rpc_handshake){RPC_PROTOCOL_VERSION, 77, 4, 0}, 3,
                               "node 3 is wanted", "node 4"),
                  STATUS_MISMATCH);
-}
-
-/* Other processes learn the server's protocol from the wording of a refusal. */
-Test(rpc_handshake, a_refusal_tells_the_protocol_of_the_server) {
-    struct buf error = {0};
-    for (uint32_t other = RPC_PROTOCOL_VERSION + 1; other < 100000000; other = other * 3 + 1) {
-        const struct rpc_handshake peer = {other, 77, 1, 0};
-        buf_clear(&error);
-        cr_assert_eq(rpc_handshake_check_caller(&self, &peer, &error), STATUS_MISMATCH);
-        struct rpc_status status = {RPC_FAILED_PRECONDITION, slice_from_buf(&error)};
-        cr_assert_eq(rpc_protocol_of_refusal(&status), RPC_PROTOCOL_VERSION);
-        buf_clear(&error);
-        cr_assert_eq(rpc_handshake_check_server(&self, 0, &peer, &error), STATUS_MISMATCH);
-        status.text = slice_from_buf(&error);
-        cr_assert_eq(rpc_protocol_of_refusal(&status), other);
-        status.text = SLICE_LITERAL("the caller belongs to cluster 1");
-        cr_assert_eq(rpc_protocol_of_refusal(&status), 0);
-    }
-    buf_done(&error);
 }
