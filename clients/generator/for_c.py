@@ -105,7 +105,7 @@ def core_header(schema: Schema) -> Iterator[str]:
 
 
 def core_names(schema: Schema) -> Iterator[str]:
-    yield f'/* {NOTICE} */\n#include "ledger/rows/enums.h"\n\n#include "base/assert.h"'
+    yield f'/* {NOTICE} */\n#include "layers/ledger/rows/enums.h"\n\n#include "base/assert.h"'
     yield "\n/* clang-format off */"
     for enum, tag, prefix, stem in core_enums(schema):
         yield f"\nconst char *const {stem}_names[] = {{"
