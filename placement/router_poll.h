@@ -1,8 +1,6 @@
-/* How placement hears of routers. Every router since release 0.2.0, in whatever program, asks once
- * a second for a range that does not exist. That *poll* also says what the router is.
- *
- * An older member refuses a request with a field that it does not know. So a poll uses fields that
- * a question about one range ignores. Release 0.6.0 and older leave them empty.
+/* How placement hears of routers. Every router, in whatever program, asks once a second for a range
+ * that does not exist. That *poll* also says what the router is, in fields that a question about
+ * one range ignores. The oldest routers leave them empty.
  *
  *   range_id  PLACEMENT_POLL_RANGE_ID
  *   limit     the newest cluster version that the router understands

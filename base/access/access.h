@@ -22,11 +22,11 @@ enum access_permission {
     ACCESS_ADMIN = 4,
     ACCESS_BACKUP = 8,
     ACCESS_MONITOR = 16, /* status, metrics, health */
-    ACCESS_APPEND = 32,  /* the part of WRITE that range/permissions.h names; cluster version 7 */
-    /* Since cluster version 8, and only on ledgers. Each implies READ. */
+    ACCESS_APPEND = 32,  /* the part of WRITE that range/permissions.h names */
+    /* Only on ledgers. Each implies READ. */
     ACCESS_LEDGER = 64,        /* their calls, but for those that could make money */
     ACCESS_LEDGER_ADMIN = 128, /* all of them */
-    ACCESS_LEDGER_FORCE = 256, /* LEDGER, and forced transfers; from cluster version 9 */
+    ACCESS_LEDGER_FORCE = 256, /* LEDGER, and forced transfers */
 };
 #define ACCESS_ALL 31u /* root's; they imply the others */
 /* WRITE implies them. */

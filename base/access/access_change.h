@@ -19,8 +19,8 @@ enum access_change_kind {
     ACCESS_ROLE_REMOVE = 7,   /* role; its users lose it */
     ACCESS_ROLE_GRANT = 8,    /* role, prefix, permissions */
     ACCESS_ROLE_REVOKE = 9,   /* role, prefix, permissions */
-    ACCESS_USER_LIMIT = 10,   /* user, limits; since cluster version 6 */
-    ACCESS_AUDIT_ADD = 11,    /* prefix; since cluster version 7 */
+    ACCESS_USER_LIMIT = 10,   /* user, limits */
+    ACCESS_AUDIT_ADD = 11,    /* prefix */
     ACCESS_AUDIT_REMOVE = 12, /* likewise */
     /* Since cluster version 11. Placement makes these of a request to remove or to add. */
     ACCESS_USER_RETIRE = 13, /* user; removes it, and keeps its name from a later one */

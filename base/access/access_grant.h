@@ -1,16 +1,13 @@
 /* The byte in which a grant, or a change of one, stores its permissions.
  *
- * A released router would refuse a whole policy for a wider grant, and so miss revocations. So on a
- * ledger's prefix, LEDGER_FORCE takes the bit of MONITOR. Every release grants and honors MONITOR
- * only on the empty prefix, so at a released router the bit allows nothing. On any other prefix
- * that is not empty, the same bit is ACCESS_OF_TUPLE. Threads: any. */
+ * The byte has no room for more. MONITOR is granted only on the empty prefix, so on a ledger's
+ * prefix its bit is LEDGER_FORCE, and on any other it is ACCESS_OF_TUPLE. Threads: any. */
 #ifndef FLOTILLA_BASE_ACCESS_GRANT_H
 #define FLOTILLA_BASE_ACCESS_GRANT_H
 
 #include "base/access/access_rows.h"
 
-/* No permission, but it travels with them: the grant's prefix is one of tuples (base/prefix.h).
- * From cluster version 10. */
+/* No permission, but it travels with them: the grant's prefix is one of tuples (base/prefix.h). */
 #define ACCESS_OF_TUPLE 512U
 
 /* Of permissions that access_change_check allows on their prefix. */

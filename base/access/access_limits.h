@@ -1,4 +1,4 @@
-/* How much a user may ask of each server (base/resources/tenants.h). Since cluster version 6.
+/* How much a user may ask of each server (base/resources/tenants.h).
  *
  * Encoded: requests_per_s u64 ‖ bytes_per_s u64. Threads: any. */
 #ifndef FLOTILLA_BASE_ACCESS_LIMITS_H

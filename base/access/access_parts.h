@@ -7,7 +7,7 @@
  *   rows  = as in access_rows.h, but ascending by name, kind and item; an empty name repeats the
  *           one before
  *
- * Since cluster version 7. Threads: any. A function that takes `**policy` may replace the caller's
+ * Threads: any. A function that takes `**policy` may replace the caller's
  * reference, which may be NULL. It never changes a policy to which there is another reference. */
 #ifndef FLOTILLA_BASE_ACCESS_PARTS_H
 #define FLOTILLA_BASE_ACCESS_PARTS_H

@@ -6,8 +6,8 @@
  *   MEMBER  user  role
  *   ROLE    role
  *   GRANT   role  prefix  permissions u8
- *   LIMITS  user          see access_limits.h; since cluster version 6
- *   AUDIT   audit prefix  (a rule of the audit log); since cluster version 7
+ *   LIMITS  user          see access_limits.h
+ *   AUDIT   audit prefix  (a rule of the audit log)
  *   REMOVED user          (its certificates may still be valid); since cluster version 11
  *
  * REMOVED rows stay in placement: routers of release 0.7.0 would refuse the whole policy for one.

@@ -9,8 +9,8 @@
  *   facts    now ts, cluster id, permitted ts, restore id: varints ‖ cluster version u32 ‖
  *            node count u32 ‖ restoring u8
  *
- * From CONTROL_ROLE on, a request and its reply go on with a role record (role.h). From cluster
- * version 8 on, such a request may end with a follower's report:
+ * From CONTROL_ROLE on, a request and its reply go on with a role record (role.h). Such a
+ * request may end with a follower's report:
  *
  *   primary ts, least age in ms, greatest age in ms: varints ‖ stall bytes */
 #include "base/control/control.h"
@@ -137,7 +137,7 @@ void control_reply_encode(struct buf *out, const struct control_reply *reply) {
     encode_u8(out, (uint8_t)reply->hold_count);
     for (uint32_t i = 0; i < reply->hold_count; i++) {
         struct history_hold hold = reply->holds[i];
-        hold.tenant = SLICE_EMPTY; /* released programs could not read it */
+        hold.tenant = SLICE_EMPTY; /* no reply has it */
         history_hold_encode(out, &hold);
     }
     encode_varint(out, reply->digest);

@@ -44,8 +44,7 @@ struct history_hold {
     uint64_t moved_ts;   /* when `ts` last rose, or its scan advanced */
     enum history_hold_state state;
     /* Whose it is, or who asks; empty: a user of the whole cluster. A tenant reaches only its own
-     * holds, which expire when `ts` is older than their lifetime. No reply has it. Since cluster
-     * version 7. */
+     * holds, which expire when `ts` is older than their lifetime. No reply has it. */
     struct slice tenant;
 };
 
@@ -55,9 +54,8 @@ static inline bool history_hold_is_dropped_feed(const struct history_hold *hold)
     return hold->kind == HISTORY_HOLD_FEED && hold->state == HISTORY_HOLD_RELEASED;
 }
 
-/* A feed that cannot go on ends its note so. Released programs take that for the scan of another
- * sink (layers/backup/feed/definition.h), and ignore it. It only informs: the ranges refuse the
- * feed. */
+/* A feed that cannot go on ends its note so. That reads as the scan of another sink
+ * (layers/backup/feed/definition.h). It only informs: the ranges refuse the feed. */
 #define HISTORY_HOLD_BROKEN_KEY "broken"
 static inline bool history_hold_is_broken_feed(const struct history_hold *hold) {
     const struct slice end = SLICE_LITERAL("\0\0\0\0\0\0\0\0\6" HISTORY_HOLD_BROKEN_KEY);
@@ -66,9 +64,9 @@ static inline bool history_hold_is_broken_feed(const struct history_hold *hold) 
            slice_equal(slice_make(hold->note.data + hold->note.len - end.len, end.len), end);
 }
 
-/* The hold of a long scan has a backup's kind, so that released programs can list it. ACQUIRE does
+/* The hold of a long scan has a backup's kind. ACQUIRE does
  * nothing while its `ts` is young, and later takes or renews it. It is removed once nobody has
- * renewed it for HISTORY_HOLD_SCAN_IDLE_MS. Since cluster version 7. */
+ * renewed it for HISTORY_HOLD_SCAN_IDLE_MS. */
 static inline bool history_hold_is_of_scan(const struct history_hold *hold) {
     return hold->kind == HISTORY_HOLD_BACKUP &&
            slice_has_prefix(hold->name, SLICE_LITERAL(HISTORY_HOLD_SCAN_PREFIX));
@@ -104,13 +102,13 @@ enum control_op {
      * in a planned PROMOTE. */
     CONTROL_RESTORE_BEGIN,
     /* Adopts users, roles, rules and settings from `backup` (empty: none), ends all holds, and
-     * opens the cluster. MISMATCH: this restore has not begun. From cluster version 8 on, a planned
+     * opens the cluster. MISMATCH: this restore has not begun. A planned
      * promotion that has begun no new history gives the stamp of its last increment as `above_ts`,
      * and the holds stay. */
     CONTROL_RESTORE_FINISH,
     /* Opens the cluster as it is. Only for a restore that has imported nothing. */
     CONTROL_RESTORE_CANCEL,
-    /* ---- since cluster version 7; their requests and replies have a `role` ---- */
+    /* ---- the requests and replies of these have a `role` ---- */
     /* Only asks for it. The reply also has the hold of a continuous backup, if there is one. After
      * a drill it has neither that, nor a backup's id, nor the time of the promotion. */
     CONTROL_ROLE,
@@ -132,10 +130,9 @@ enum control_op {
     CONTROL_REINSTATE,
 };
 
-/* The id of a restore that only closes an empty cluster. Any other may begin in its place. Since
- * cluster version 8. */
+/* The id of a restore that only closes an empty cluster. Any other may begin in its place. */
 #define CONTROL_RESTORE_AWAITED (UINT64_C(1) << 62)
-/* The id of a promotion for a drill. The cluster keeps it for good. Since cluster version 9. */
+/* The id of a promotion for a drill. The cluster keeps it for good. */
 #define CONTROL_RESTORE_DRILL (CONTROL_RESTORE_AWAITED + 1)
 /* The `backup_id` of a role that names no particular backup. A DEMOTE with it closes by hand. */
 #define CONTROL_UNNAMED_BACKUP UINT64_MAX
@@ -177,7 +174,7 @@ struct control_facts {
 
 /* Borrowed until the callback returns. */
 struct control_reply {
-    /* Besides the above: UNSUPPORTED below cluster version 5; INVALID, also for a missing
+    /* Besides the above: INVALID, also for a missing
      * permission; and those of control_may_pass. */
     enum status status;
     bool denied;       /* INVALID: a permission is missing; set by the client, and not encoded */

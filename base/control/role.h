@@ -1,5 +1,5 @@
 /* Whether a cluster serves clients or follows another one (docs/internals/standby.md). Placement
- * replicates this, and tells the nodes. Every role but the first needs cluster version 7. */
+ * replicates this, and tells the nodes. */
 #ifndef FLOTILLA_BASE_CONTROL_ROLE_H
 #define FLOTILLA_BASE_CONTROL_ROLE_H
 
@@ -21,7 +21,7 @@ struct cluster_phase {
     uint64_t moment_ts; /* of a standby; it stays after the promotion */
     /* The id of the cluster that has replaced a demoted one; 0: none is known. */
     uint64_t successor;
-    uint64_t promoted_ts; /* as in the record; told from cluster version 8 on */
+    uint64_t promoted_ts; /* as in the record */
 };
 
 /* A promotion's owner has this bit, so that no follower takes over from it. */
@@ -41,7 +41,7 @@ struct role_record {
     char trouble[ROLE_TROUBLE_BYTES_MAX + 1]; /* why the standby has stopped; empty: it has not */
 };
 
-/* What a follower tells placement's leader with its heartbeats, from cluster version 8 on. It is
+/* What a follower tells placement's leader with its heartbeats. It is
  * not replicated. */
 struct follower_report {
     bool is_given;

@@ -527,10 +527,7 @@ static void find_newer_role(struct verdict *verdict, const char *node) {
     struct buf what = {0};
     buf_printf(&what, "node %s knows of a switch, promotion or restore that placement has lost",
                node);
-    find(verdict, NULL, buf_text(&what), UNKNOWN_TIME,
-         "if `flotilla admin upgrade status` shows cluster version 7, keep the nodes running, and "
-         "restore placement from a newer backup, or finalize the upgrade if it was finalized "
-         "before; otherwise run the interrupted command again");
+    find(verdict, NULL, buf_text(&what), UNKNOWN_TIME, "run the interrupted command again");
     buf_done(&what);
 }
 

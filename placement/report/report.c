@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "placement/report/status_print.h"
 
-/* ---- names; a required one is in every release since 0.1.0 that prints its object ---- */
+/* ---- names; a required one is always in its object ---- */
 
 static const struct placement_field stall_fields[] = {
     {PLACEMENT_VALUE(struct placement_report_stall, unhealthy), .required = true},

@@ -222,7 +222,7 @@ static void retry_fired(struct rpc_timer *timer) {
     start_attempt(call);
 }
 
-/* The peer did not answer. CANCELLED: a server of an older release has stopped; nobody cancels on
+/* The peer did not answer. CANCELLED: a server or a proxy has dropped the call; nobody cancels on
  * this side but rpc_client_free, which has answered already. */
 static bool unanswered(const struct client_call *call) {
     return call->status == GRPC_STATUS_UNAVAILABLE || call->status == GRPC_STATUS_CANCELLED;

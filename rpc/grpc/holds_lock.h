@@ -1,5 +1,5 @@
 /* The holder of a lock marks the watch on its key, so that operators can tell it from others. The
- * mark is metadata, which older servers ignore. */
+ * mark is metadata. */
 #ifndef FLOTILLA_RPC_GRPC_HOLDS_LOCK_H
 #define FLOTILLA_RPC_GRPC_HOLDS_LOCK_H
 

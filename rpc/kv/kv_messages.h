@@ -18,8 +18,7 @@ typedef Flotilla__V1__PipeCall__RequestCase kv_request_case;
     "this server is starting and does not serve clients yet: ask another one, or this one again " \
     "after a pause"
 
-/* The `at` of a claim that reads, too. No timestamp is this small. An older router ignores the `at`
- * of a claim, whereas it would refuse a new field. */
+/* The `at` of a claim that reads, too. No timestamp is this small. */
 #define KV_CLAIM_THEN_READ 1u
 
 /* A method of the service and its messages. */

@@ -18,8 +18,7 @@ struct rpc_console_query {
     } parameters[RPC_CONSOLE_PARAMETERS_MAX];
     bool forwarded;   /* by a member, which has checked the caller: it goes no further */
     const char *user; /* who asks (rpc/security/viewer.h); a client leaves it NULL */
-    /* Where the user is, for the audit log: "ipv4:127.0.0.1:41234". NULL: it is not sent on, since
-     * older members refuse it. */
+    /* Where the user is, for the audit log: "ipv4:127.0.0.1:41234". NULL: it is not sent on. */
     const char *address;
     bool in_plaintext;           /* it has come to this server without TLS */
     const struct rpc_call *call; /* that it has come with, until the answer; NULL: by HTTP */

@@ -260,7 +260,7 @@ uint64_t placement_backoff_us(struct placement_client *client, struct placement_
 struct placement_news {
     struct slice leader, members;
     bool current;
-    uint64_t cluster_id; /* 0: not formed yet, or an older program */
+    uint64_t cluster_id; /* 0: not formed yet */
     uint64_t site;
 };
 
