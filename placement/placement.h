@@ -44,9 +44,9 @@ struct placement_config {
     /* Comma-separated keys at which the key space is cut, in ascending order: "f,m,t" makes four
      * ranges. \xHH stands for a byte, \\ for a backslash, \, for a comma. Empty or NULL: none. */
     const char *split_keys;
-    bool is_born_closed;  /* until a restore or a follower has filled it */
-    bool is_born_spread;  /* with the setting spread-leases on */
-    bool has_backup_user; /* the user `backup`, whose role `backups` may only back up */
+    bool is_born_closed;    /* until a restore or a follower has filled it */
+    bool turns_switches_on; /* see placement_settings_is_turned_on */
+    bool has_backup_user;   /* the user `backup`, whose role `backups` may only back up */
 
     bool requires_tls; /* this member takes no plaintext */
 

@@ -106,8 +106,7 @@ static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND(SETTING_SAFEGUARDS, CONFIG_BOOL, safeguards, "true",
                    "has no effect: the safeguards are always on, and cannot be turned off"),
     PLACEMENT_KIND(SETTING_SPREAD_LEASES, CONFIG_BOOL, spread_leases, "false",
-                   "begin with the setting `spread-leases` on, unless programs of 0.2.0 need the "
-                   "cluster; give this to every member (first start only)"),
+                   "has no effect: the setting `spread-leases` is on unless you turn it off"),
     OPTION_OF(struct placement_options, "backup-user", CONFIG_BOOL, backup_user, "false", "", 0, 0,
               "begin with the user `backup`, who may only back up; give this to every member "
               "(first start only)",
@@ -334,7 +333,7 @@ static enum status open_driver(struct placement_process *process, struct buf *er
     config.initial_ranges = options->initial_ranges ? (uint32_t)options->initial_ranges : 1;
     config.split_keys = options->split_keys;
     config.is_born_closed = options->standby;
-    config.is_born_spread = options->spread_leases;
+    config.turns_switches_on = true;
     config.has_backup_user = options->backup_user;
     config.requires_tls = !security_accepts_plaintext();
     config.timestamp_window_ms = options->timestamp_window_ms;

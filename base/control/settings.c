@@ -16,7 +16,7 @@
 #define HELP_keep_lead \
     "the member that keeps placement's leadership, as `members transfer-leader` sets it; 0: none"
 #define HELP_large_policy \
-    "let users and roles grow past 512 KiB; routers of 0.3.0 and older then refuse their users"
+    "let users and roles grow past 512 KiB; placement turns it on unless you have set it"
 #define HELP_leaders_after_ms \
     "a node gets no leaderships for this long after it starts, in case it stops again"
 #define HELP_ledger_bar                                                                        \
@@ -46,7 +46,7 @@
 #define HELP_safeguards \
     "always on: raw changes to a ledger's rows need --may-damage-ledgers, even root's"
 #define HELP_spread_leases \
-    "split the rows of leases and holds; programs of 0.2.0 can then neither use nor back them up"
+    "split the rows of leases and holds; placement turns it on unless you have set it"
 #define HELP_transfers_max "most leader transfers at a time"
 
 #define ROW(field, kind, ...) {SETTING_##kind, .help = HELP_##field, .name = __VA_ARGS__},

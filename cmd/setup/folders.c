@@ -183,7 +183,7 @@ static void write_host(struct setup *setup, size_t idx) {
     const char *placement =
         setup_text(setup,
                    "listen: \"%s:" PLACEMENT_PORT "\"\nadvertise: \"%s:" PLACEMENT_PORT "\"\n"
-                   "http-listen: \"%s:" SETUP_CONSOLE_PORT "\"\nspread-leases: true\n"
+                   "http-listen: \"%s:" SETUP_CONSOLE_PORT "\"\n"
                    "%sbootstrap: true\njoin: \"%s\"\n",
                    any, host->bracketed, any, setup->followed ? "standby: true\n" : "", members);
     const char *node =

@@ -5,7 +5,6 @@ http-listen: 127.0.0.1:8001
 
 # These count at the first start only. The cluster is born when so many nodes are alive.
 replication-factor: 3
-spread-leases: true
 
 # For other machines to reach it:
 #listen: 0.0.0.0:7001

@@ -51,7 +51,7 @@ services:
   placement-0:
     <<: *server
     entrypoint: [flotilla-member]
-    command: --listen 0.0.0.0:7001 --advertise placement-0:7001 --spread-leases
+    command: --listen 0.0.0.0:7001 --advertise placement-0:7001
     environment: {<<: *environment, FLOTILLA_CERTS_DIR: /etc/flotilla/certs/placement}
     volumes: ["placement-0:/var/lib/flotilla", "certs:/etc/flotilla/certs:ro"]
     ports: ["127.0.0.1:8001:8001"] # the console
@@ -59,7 +59,7 @@ services:
   placement-1:
     <<: *server
     entrypoint: [flotilla-member]
-    command: --listen 0.0.0.0:7001 --advertise placement-1:7001 --spread-leases
+    command: --listen 0.0.0.0:7001 --advertise placement-1:7001
     environment: {<<: *environment, FLOTILLA_CERTS_DIR: /etc/flotilla/certs/placement}
     volumes: ["placement-1:/var/lib/flotilla", "certs:/etc/flotilla/certs:ro"]
     ports: ["127.0.0.1:8002:8001"] # the console
@@ -67,7 +67,7 @@ services:
   placement-2:
     <<: *server
     entrypoint: [flotilla-member]
-    command: --listen 0.0.0.0:7001 --advertise placement-2:7001 --spread-leases
+    command: --listen 0.0.0.0:7001 --advertise placement-2:7001
     environment: {<<: *environment, FLOTILLA_CERTS_DIR: /etc/flotilla/certs/placement}
     volumes: ["placement-2:/var/lib/flotilla", "certs:/etc/flotilla/certs:ro"]
     ports: ["127.0.0.1:8003:8001"] # the console

@@ -79,7 +79,6 @@ spec:
           args:
             - --listen=0.0.0.0:7001
             - --advertise=$(POD).placement.$(NAMESPACE).svc:7001
-            - --spread-leases
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -8,6 +8,7 @@
 #include "placement/metrics.h"
 #include "placement/service/service.h"
 #include "placement/state/birth.h"
+#include "placement/state/settings.h"
 #include "raft/membership/configuration.h"
 #include "raft/message_codec.h"
 #include "raft/peer.h"
@@ -211,6 +212,17 @@ void placement_driver_free(struct placement_driver *driver) {
 
 /* ---- leadership ---- */
 
+/* No proposal of a person is on its way yet. If one of these is dropped, this leader is about to be
+ * replaced, and the next one tries again. */
+static void turn_switches_on(struct placement_driver *driver) {
+    for (size_t i = 0; setting_row(i); i++) {
+        const struct slice key = slice_from_text(setting_row(i)->name);
+        if (placement_settings_is_turned_on(key) &&
+            placement_options_get(&driver->state.options, key).len == 0)
+            (void)placement_driver_propose_setting(driver, key, SLICE_LITERAL("on"));
+    }
+}
+
 static void begin_serving(struct placement_driver *driver) {
     driver->serving_term = raft_term(driver->raft);
     placement_timestamps_begin(&driver->timestamps, driver->state.timestamp_bound);
@@ -229,6 +241,7 @@ static void begin_serving(struct placement_driver *driver) {
     placement_driver_begin_planning(driver);
     placement_driver_begin_following(driver);
     placement_driver_begin_recall(driver);
+    if (driver->config.turns_switches_on) turn_switches_on(driver);
     driver->follower = (struct placement_follower){.heard_us = driver->now_us};
     metric_set(&metric_placement_leading, 1);
     log_info("placement_leader", "member=%" PRIu64 " term=%" PRIu64 " cluster=%016" PRIx64,
@@ -294,10 +307,7 @@ static bool prepare_birth(struct placement_driver *driver) {
     if (!placement_driver_bear_without_plaintext(driver)) return false;
     /* A standby gets its primary's users. */
     const bool adds_user = driver->config.has_backup_user && !driver->config.is_born_closed;
-    if (adds_user && !add_backup_user(driver)) return false;
-    return !driver->config.is_born_spread ||
-           placement_driver_propose_setting(driver, SLICE_LITERAL(SETTING_SPREAD_LEASES),
-                                            SLICE_LITERAL("on")) == STATUS_OK;
+    return !adds_user || add_backup_user(driver);
 }
 
 /* The cluster's id is drawn by the first leader ever; should two of them draw one, the log decides.

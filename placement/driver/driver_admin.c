@@ -392,6 +392,7 @@ static enum status check_cluster(struct placement_driver *driver, const struct s
 
 static void set_setting(const struct admin_call *call, struct slice key, struct slice value) {
     struct placement_command command = {.kind = PLACEMENT_SETTING_SET};
+    if (value.len == 0 && placement_settings_is_turned_on(key)) value = SLICE_LITERAL("on");
     command.setting.key = key;
     command.setting.value = value;
     enum status status = placement_settings_check(key, value, &call->driver->text);

@@ -32,9 +32,6 @@ static void log_settings(const struct placement_driver *driver, struct placement
     placement_settings_read(&driver->state.options, flags, &settings);
     if (given.replace_after && flags->replace_after_ms != settings.values.replace_after_ms)
         log_overridden("replace-after");
-    if (driver->config.is_born_spread && driver->state.born && !settings.values.spread_leases)
-        LOG_IGNORED("--%s", "the cluster exists already; use `flotilla admin settings set %s on`",
-                    SETTING_SPREAD_LEASES, SETTING_SPREAD_LEASES);
     if (given.paused && flags->paused != settings.values.paused) log_overridden("paused");
 }
 

@@ -22,7 +22,7 @@ struct placement_policy_size placement_policy_size(const struct placement_state 
 const char *placement_policy_way_out(uint64_t bytes_max) {
     if (bytes_max == ACCESS_PARTS_BYTES_MAX) return "remove users or roles that are not needed";
     return "remove some, or allow more with `flotilla admin settings set " SETTING_LARGE_POLICY
-           " on`; beyond this limit, routers of release 0.3.0 and older refuse their users";
+           " on`";
 }
 
 struct access_policy *placement_state_policy(const struct placement_state *state) {

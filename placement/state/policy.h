@@ -1,8 +1,7 @@
 /* Users and roles in the replicated state: how large they may grow, and their changes.
  *
- * Routers of releases up to 0.3.0 read a policy only whole and up to ACCESS_POLICY_BYTES_MAX. Any
- * program may be such a router, so only the operator can tell that none is needed any more. The
- * setting large-policy says so. The caller writes the records. */
+ * Without the setting large-policy, they must fit whole into ACCESS_POLICY_BYTES_MAX, as older
+ * entries were judged. The caller writes the records. */
 #ifndef FLOTILLA_PLACEMENT_STATE_POLICY_H
 #define FLOTILLA_PLACEMENT_STATE_POLICY_H
 

@@ -47,6 +47,11 @@ void placement_settings_list(const struct placement_option_set *options, struct 
     }
 }
 
+bool placement_settings_is_turned_on(struct slice key) {
+    return slice_equal(key, SLICE_LITERAL(SETTING_LARGE_POLICY)) ||
+           slice_equal(key, SLICE_LITERAL(SETTING_SPREAD_LEASES));
+}
+
 static bool is_always_on(const struct setting_row *setting) {
     return setting->kind == SETTING_SWITCH && setting->minimum > 0;
 }

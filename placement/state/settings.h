@@ -29,6 +29,9 @@ struct slice placement_settings_cohesive_size(const struct placement_option_set 
  * switch that is always on counts as not set. Borrows from the options. */
 struct slice placement_settings_stored(const struct placement_option_set *options,
                                        struct slice key);
+/* Whether the leader sets this switch to "on" unless a person has set it. A new default would not
+ * do: `large-policy` decides how entries apply, so members of two releases would diverge. */
+bool placement_settings_is_turned_on(struct slice key);
 /* Appends those that are set and for nodes. */
 void placement_settings_list(const struct placement_option_set *options, struct buf *list);
 /* Whether the setting may have the value; empty always may. NOT_FOUND: there is no such setting;

@@ -48,6 +48,7 @@ class LargePolicy(unittest.TestCase):
         c, root = self.c, self.placement_as("root")
         ada = c.issue("ada", "user:ada")
         c.admin("user", "add", "ada")
+        c.admin("settings", "set", "large-policy", "off")
         roles = [f"r{number:02}" for number in range(ROLES)]
         refusals = (self.grant_long_prefixes(role, root) for role in roles)
         self.assertIn("settings set large-policy on", next(filter(None, refusals)))

@@ -1,5 +1,6 @@
 /* A cluster can be born with settings on, and the status tells when it needs spread-leases. */
 #include "placement/report/status_print.h"
+#include "placement/state/policy.h"
 #include "tests/placement/harness/calls.h"
 
 #define MIB (UINT64_C(1) << 20)
@@ -13,15 +14,32 @@ static bool nodes_hear_of_spreading(void) {
     return heard.spread_leases;
 }
 
-Test(placement_birth, the_flag_turns_spreading_on_once) {
-    driver->config.is_born_spread = true;
-    announce_founders(PLACEMENT_COMMAND_VERSION);
-    group_give_birth(&group, 3);
-    cr_assert(nodes_hear_of_spreading() && group_status(&group).spread_leases);
-    commit_command((struct placement_command){
-        .kind = PLACEMENT_SETTING_SET, .setting = {TEXT(SETTING_SPREAD_LEASES), SLICE_EMPTY}});
+static void elect_another_leader(void) {
+    transfer_lead_to(follower(0));
     group_run(&group, 100000);
+}
+
+static void set_spreading(struct slice value) {
+    struct result result;
+    call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_SETTING_SET,
+                                                .key = TEXT(SETTING_SPREAD_LEASES),
+                                                .value = value},
+               &result);
+    cr_assert_eq(settled(&result), STATUS_OK);
+}
+
+Test(placement_birth, a_leader_turns_on_the_switches_that_nobody_has_set) {
+    group_give_birth(&group, 3);
+    for (uint32_t i = 0; i < 3; i++)
+        group.members[i].driver->config.turns_switches_on = true;
+    elect_another_leader();
+    cr_assert(nodes_hear_of_spreading() && group_status(&group).spread_leases);
+    cr_assert(placement_policy_may_be_large(&driver->state));
+    set_spreading(TEXT("off"));
+    elect_another_leader();
     cr_assert_not(nodes_hear_of_spreading());
+    set_spreading(SLICE_EMPTY);
+    cr_assert(nodes_hear_of_spreading());
 }
 
 static bool backup_may(enum access_permission permission) {
@@ -40,14 +58,6 @@ Test(placement_birth, the_backup_user_may_only_back_up_and_is_added_once) {
         .kind = PLACEMENT_ACCESS, .access = {.kind = ACCESS_USER_REMOVE, .user = TEXT("backup")}});
     group_run(&group, 100000);
     cr_assert_not(backup_may(ACCESS_BACKUP));
-}
-
-Test(placement_birth, the_flag_leaves_an_existing_cluster_alone) {
-    announce_founders(PLACEMENT_COMMAND_VERSION);
-    group_give_birth(&group, 3);
-    driver->config.is_born_spread = true;
-    group_run(&group, 100000);
-    cr_assert_not(nodes_hear_of_spreading());
 }
 
 static bool last_range_stands_out(struct placement_load first, struct placement_load last) {
