@@ -154,7 +154,6 @@ static struct placement_request_id id_of(const struct letter *letter) {
     if (!letter->member->host.up) return id;
     const struct placement_state *state = &letter->member->driver->state;
     id.since = placement_answers_next(&state->answers);
-    if (state->born && state->range_version < CLUSTER_VERSION_OLDEST) id.client = 0;
     return id;
 }
 

@@ -22,11 +22,10 @@ void sim_steering_merge(struct sim *sim) {
 
 /* ---- isolating ---- */
 
-/* False: placement has what is wished, or cannot have it yet. */
+/* False: placement has what is wished. */
 static bool next_change(const struct sim *sim, const struct placement_state *state,
                         struct buf *ret_prefix, enum placement_admin_what *ret_what) {
     const struct placement_isolations *list = &state->options.isolations;
-    if (state->range_version < CLUSTER_VERSION_OLDEST) return false;
     if (sim->steering.isolated_group)
         sim_clients_cut(sim, sim->steering.isolated_group, ret_prefix);
     for (uint32_t i = 0; i < list->count; i++) {
