@@ -130,7 +130,7 @@ void lease_list_begin(struct lease_call *call);                                 
 void lease_begin_call(const struct lease_env *env, const struct lease_request *request,
                       lease_done_fn *done, void *ctx);
 /* leases.c: lets leaders renew the timer of this put in their memory, if they can. */
-void lease_mark_if_short(const struct lease_env *env, struct txn_op *put, uint64_t ttl_ms);
+void lease_mark_if_short(struct txn_op *put, uint64_t ttl_ms);
 /* keyed.c: makes the call that of the run which its idempotency key's record tells of, if the
  * reply has one. Returns the reply to go on with, which is a refusal if that run was to confirm
  * another hold. NULL: the record cannot be read. */

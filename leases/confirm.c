@@ -9,7 +9,7 @@
  *      an extension rewrites: a refusal uses up the request id, so only an ended hold may cause it.
  *  C2  A retry must match the first attempt's request record, even once the timer is gone. So every
  *      command has the fingerprint, the anchor and the index of the marker's guard of the *legacy
- *      command*, which release 0.2.0 sends and which does not depend on the timer.
+ *      command*, which does not depend on the timer. Stored records have them.
  *  C3  A call guesses at most once, before any read. The marker's guard is the guess's only guard,
  *      so a refusal by a guard means that the guess was wrong. Guards are judged first, so any
  *      other refusal means that it was right.
@@ -23,8 +23,7 @@
 /* Only a confirmation of the whole hold, without steps of its own. */
 static bool may_guess(const struct lease_call *call) {
     const struct txn_command *own = call->request.command;
-    return own->guard_count + own->op_count == 0 && !lease_confirms_part(&call->request) &&
-           lease_hold_records_ends(call);
+    return own->guard_count + own->op_count == 0 && !lease_confirms_part(&call->request);
 }
 
 /* ---- the command ---- */
@@ -68,8 +67,6 @@ static bool make_command(struct lease_call *call, uint64_t marker_version, struc
     const struct txn_command *own = call->request.command;
     struct txn_command *command = &call->sent;
     *command = legacy_command(call);
-    /* A hold with steps proves the cluster version to a router that has not heard of it yet. */
-    if (!lease_hold_records_ends(call) && lease_timer_is_plain(&call->timer)) return true;
     command->fingerprint = fingerprint_of(call, command);
     struct txn_guard *guard = &command->guards[own->guard_count];
     if (call->version == 0 || call->timer.closed) { /* it only looks for an earlier outcome */
@@ -84,7 +81,6 @@ static bool make_command(struct lease_call *call, uint64_t marker_version, struc
     const uint32_t room = lease_ending_room(&call->timer);
     ASSERT_CMP(command->guard_count, <=, own->guard_count + room); /* C4 */
     ASSERT_CMP(command->op_count, <=, own->op_count + room);
-    lease_ending_tell_missing(&call->env, command);
     return true;
 }
 
@@ -218,10 +214,6 @@ static void guess(struct lease_call *call) {
     lease_call_write(call, call->sent, call->request.user, guessed);
 }
 
-static bool groups_take_guesses(const struct lease_call *call) {
-    return router_has(call->env.router, FEATURE_LARGE_MEMBERS);
-}
-
 /* Such a step needs a guard (C3). */
 static bool has_inserting_step(const struct lease_timer *timer) {
     for (uint32_t i = 0; i < timer->step_count; i++)
@@ -237,8 +229,7 @@ static bool recall_timer(struct lease_call *call) {
     if (!lease_recent_holds_take(call->env.recent_holds, call->name.id,
                                  call->env.now_us(call->env.ctx), &call->value))
         return false;
-    if (!may_guess(call) || !groups_take_guesses(call) || (auditor && auditor->rules.count > 0))
-        return false;
+    if (!may_guess(call) || (auditor && auditor->rules.count > 0)) return false;
     bool decoded = lease_timer_decode(slice_from_buf(&call->value), &call->scratch, &timer);
     ASSERT(decoded); /* it was encoded here */
     if (!lease_call_owns(call, &timer) || has_inserting_step(&timer)) return false;
@@ -246,23 +237,10 @@ static bool recall_timer(struct lease_call *call) {
     return true;
 }
 
-/* The marker lies between these two rows. */
-static bool rows_share_a_range(struct lease_call *call) {
-    uint64_t leader;
-    struct slice end = lease_row_key(&call->scratch, LEASE_ROW_END, call->name, SLICE_EMPTY);
-    return router_range_of(call->env.router, end, &leader) ==
-           router_range_of(call->env.router, call->timer_key, &leader);
-}
-
-/* A guess over several ranges is worth it only in a group. */
-static bool expects_plain_timer(struct lease_call *call) {
-    return may_guess(call) && lease_recent_holds_expect_plain(call->env.recent_holds) &&
-           (groups_take_guesses(call) || rows_share_a_range(call));
-}
-
 void lease_hold_confirm(struct lease_call *call) {
     call->timer = (struct lease_timer){.owner = call->request.user};
-    if (recall_timer(call) || expects_plain_timer(call))
+    if (recall_timer(call) ||
+        (may_guess(call) && lease_recent_holds_expect_plain(call->env.recent_holds)))
         guess(call);
     else
         read_rows(call);

@@ -165,7 +165,6 @@ static bool make_command(struct write *write, struct buf *error) {
     ASSERT_CMP(command->guard_count, >=, write->own.guard_count + ends->count); /* invariant 2 */
     ASSERT_CMP(command->guard_count, <=, write->own.guard_count + room);        /* invariant 3 */
     ASSERT_CMP(command->op_count, <=, write->own.op_count + room);
-    lease_ending_tell_missing(&write->env, command);
     return true;
 }
 
@@ -245,8 +244,8 @@ static void rows_read(void *ctx, const struct router_reply *reply) {
         return;
     }
     struct buf error = {0};
-    enum router_code code = router_check_feature(write->env.router, FEATURE_HOLD_ENDS, &error);
-    if (code == ROUTER_OK && reply->row_count < write->ends.count * ROWS) {
+    enum router_code code = ROUTER_OK;
+    if (reply->row_count < write->ends.count * ROWS) {
         buf_printf(&error, "the holds are too large for one write; end fewer at a time");
         code = ROUTER_INVALID;
     }

@@ -136,7 +136,7 @@ static bool add_rest(struct txn_command *command, struct arena *arena,
         if (waiver->adds[i]) continue;
         struct txn_op rest = timer->adds[i];
         rest.delta += kept[count - 1 - i].delta;
-        rest.escrow = rest.needs_key = true;
+        rest.escrow = rest.needs_key = rest.must_exist = true;
         if (rest.delta != 0) command->ops[command->op_count++] = rest;
     }
     *steps = (struct lease_steps){.ops = scaled};
@@ -166,22 +166,13 @@ void lease_ending_add_give_back(struct txn_command *command, const struct lease_
     for (uint32_t i = 0; i < timer->add_count; i++) {
         if (waiver->adds[i]) continue;
         struct txn_op add = timer->adds[i];
-        add.needs_key = true;
+        add.needs_key = add.must_exist = true;
         add.escrow = escrow;
         if (waiver->entries[i]) {
             add.journal = false;
             add.value = SLICE_EMPTY;
         }
         command->ops[command->op_count++] = add;
-    }
-}
-
-void lease_ending_tell_missing(const struct lease_env *env, struct txn_command *command) {
-    bool has_ledgers = router_has(env->router, FEATURE_LEDGERS);
-    for (uint32_t i = 0; i < command->op_count; i++) {
-        struct txn_op *op = &command->ops[i];
-        /* Such an add proves the cluster version to a router that has not heard of it yet. */
-        if (op->needs_key && (has_ledgers || op->give_back_if_exists)) op->must_exist = true;
     }
 }
 

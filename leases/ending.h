@@ -74,9 +74,6 @@ static inline struct slice lease_ending_user(const struct lease_env *env,
  * that is cancelled. */
 void lease_ending_add_give_back(struct txn_command *command, const struct lease_timer *timer,
                                 const struct lease_waiver *waiver, bool escrow);
-/* Lets the command's give-backs tell a MISSING key from one that holds no number, as far as the
- * cluster version allows. */
-void lease_ending_tell_missing(const struct lease_env *env, struct txn_command *command);
 /* The position of the add that a give-back has as its operation `index`; or LEASE_NO_ADD. */
 uint32_t lease_ending_add_at(const struct lease_timer *timer, const struct lease_waiver *waiver,
                              uint32_t index);

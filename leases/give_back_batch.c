@@ -71,7 +71,7 @@ static bool take_items(struct lease_batch *batch, const struct lease_batch_membe
     if (batch->count > 0 && (count > ITEMS_MAX || bytes > ITEM_BYTES_MAX)) return false;
     for (uint32_t i = 0; i < batch->count; i++)
         if (!lease_ending_may_follow(batch->members[i].timer.on_lapse, steps, NULL)) return false;
-    batch->itemized = batch->records_ends = true; /* such a timer proves the cluster version */
+    batch->itemized = true;
     batch->item_count = count;
     batch->item_bytes = bytes;
     batch->members[batch->count++] = *member;
@@ -127,7 +127,6 @@ struct txn_command lease_batch_give_back(const struct lease_batch *batch) {
         const struct lease_batch_member *member = &batch->members[i];
         lease_hold_add_end(&command, batch->arena, member->hold.id, &member->timer,
                            LEASE_HOLD_LAPSED, batch->waiver.steps);
-        if (!batch->records_ends) command.op_count--; /* the last one records it */
     }
     if (batch->itemized) {
         for (uint32_t i = 0; i < batch->count; i++) {
@@ -139,11 +138,8 @@ struct txn_command lease_batch_give_back(const struct lease_batch *batch) {
     }
     for (uint32_t i = 0; i < batch->members->timer.add_count; i++) {
         struct txn_op add = batch->sums[i];
-        add.escrow = add.needs_key = batch->records_ends;
+        add.escrow = add.needs_key = add.must_exist = true;
         command.ops[command.op_count++] = add;
-        if (!add.needs_key)
-            command.guards[command.guard_count++] =
-                (struct txn_guard){.kind = TXN_GUARD_EXISTS, .key = add.key};
     }
     return command;
 }
@@ -159,7 +155,7 @@ struct txn_command lease_batch_store_refusal(const struct lease_batch *batch,
 
 uint32_t lease_batch_refused_add(const struct lease_batch *batch,
                                  const struct txn_outcome *outcome) {
-    uint32_t index = outcome->index - batch->count * (LEASE_HOLD_END_OPS - !batch->records_ends);
+    uint32_t index = outcome->index - batch->count * LEASE_HOLD_END_OPS;
     if (!lease_refusal_is_of_op(outcome->result)) return LEASE_NO_ADD;
     return lease_ending_add_at(&batch->members->timer, &batch->waiver, index);
 }
@@ -177,7 +173,6 @@ enum txn_result lease_batch_refusal_of(const struct lease_batch *batch, uint32_t
                                        const struct txn_outcome *outcome) {
     const struct lease_timer *timer = &batch->members[member].timer;
     if (batch->itemized && batch->count > 1) return TXN_DONE;
-    if (outcome->result == TXN_REFUSED_GUARD) return TXN_REFUSED_NOT_A_NUMBER;
     if (batch->count == 1 || outcome->result == TXN_REFUSED_NOT_A_NUMBER ||
         outcome->result == TXN_REFUSED_MISSING)
         return outcome->result;

@@ -13,7 +13,6 @@ struct lease_batch_member {
 /* Its holds have one shape. All of it lies in the arena. */
 struct lease_batch {
     struct arena *arena;
-    bool records_ends; /* the cluster has version 6 */
     uint32_t count;
     struct lease_batch_member *members; /* the caller makes room */
     struct txn_op *sums;                /* of their adds, by position */

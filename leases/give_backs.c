@@ -26,9 +26,8 @@
 #include "leases/audit.h"
 #include "leases/give_back_batch.h"
 
-#define BATCH_HOLDS_MAX 256U          /* its locks fit into the row of their part */
-#define BATCH_HOLDS_LONG_KEYS_MAX 16U /* before cluster version 6, each takes 12 KiB of the log */
-#define BATCHED_HOLDS_MAX 1024U       /* no batch begins while the others have so many */
+#define BATCH_HOLDS_MAX 256U    /* its locks fit into the row of their part */
+#define BATCHED_HOLDS_MAX 1024U /* no batch begins while the others have so many */
 #define BATCHES_MAX 128U
 #define ORDERED_HOLDS_MAX 16384U
 #define CHECKS_MAX 256U
@@ -324,7 +323,7 @@ static void write_batch(struct job *job, struct txn_command command, struct slic
     command.request_id = slice_make(id, sizeof(id));
     command.short_lived = true;
     /* No other command has this id, so nobody needs to hash the keys to tell them apart. */
-    if (job->batch.records_ends) command.fingerprint = id[0] | 1;
+    command.fingerprint = id[0] | 1;
     const struct router_request request = {.op = ROUTER_WRITE,
                                            .user = user,
                                            .deadline_us = now + WRITE_US,
@@ -339,9 +338,7 @@ static struct slice user_of(const struct job *job) {
 }
 
 static void give_back(struct job *job) {
-    struct txn_command command = lease_batch_give_back(&job->batch);
-    lease_ending_tell_missing(&job->owner->env, &command);
-    write_batch(job, command, user_of(job));
+    write_batch(job, lease_batch_give_back(&job->batch), user_of(job));
 }
 
 static void halve(struct job *job) {
@@ -435,10 +432,6 @@ static void written(void *ctx, const struct router_reply *reply) {
     end_job(job, queue->holds.next);
 }
 
-static bool records_ends(const struct lease_give_backs *all) {
-    return router_has(all->env.router, FEATURE_HOLD_STATES);
-}
-
 /* One stale hold would make the write fail, and one that is locked would make it wait with a lock
  * on the counter. So the timers are read just before. */
 static void reread(void *ctx, const struct router_reply *reply) {
@@ -452,7 +445,6 @@ static void reread(void *ctx, const struct router_reply *reply) {
     }
     job->batch = (struct lease_batch){
         .arena = &job->arena,
-        .records_ends = records_ends(job->owner),
         .members = ARENA_NEW_ARRAY(&job->arena, struct lease_batch_member, job->first_count)};
     LIST_FOR_EACH_SAFE (link, &job->holds) {
         struct hold *hold = hold_of(link);
@@ -497,10 +489,9 @@ static void start_batch(struct lease_give_backs *all, struct queue *queue) {
         doubt(all, queue);
         return;
     }
-    uint64_t count_max = records_ends(all) ? BATCH_HOLDS_MAX : BATCH_HOLDS_LONG_KEYS_MAX;
     if (queue->ordered == 0) order_first_holds(queue);
     struct job *job =
-        new_job(all, BATCH, &queue->holds, (uint32_t)min_u64(queue->batch_max, count_max));
+        new_job(all, BATCH, &queue->holds, (uint32_t)min_u64(queue->batch_max, BATCH_HOLDS_MAX));
     job->queue = queue;
     queue->ordered -= (uint32_t)min_u64(queue->ordered, job->first_count);
     queue->trial = UNTRIED;

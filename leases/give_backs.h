@@ -1,6 +1,5 @@
-/* Gives back holds that have lapsed, in batches (docs/internals/leases.md). It works under every
- * cluster version that has holds. The owner decides when a hold is due. Everything runs on the
- * router's thread, and the owner flushes the router. */
+/* Gives back holds that have lapsed, in batches (docs/internals/leases.md). The owner decides
+ * when a hold is due. Everything runs on the router's thread, and the owner flushes the router. */
 #ifndef FLOTILLA_LEASES_GIVE_BACKS_H
 #define FLOTILLA_LEASES_GIVE_BACKS_H
 

@@ -4,10 +4,6 @@
 
 enum { TIMER, END, ROWS };
 
-bool lease_hold_records_ends(const struct lease_call *call) {
-    return router_has(call->env.router, FEATURE_HOLD_STATES);
-}
-
 static void read_rows(struct lease_call *call, lease_reply_fn *then) {
     const struct slice keys[ROWS] = {
         [TIMER] = call->timer_key,
@@ -127,10 +123,6 @@ static void add_state(struct lease_call *call, const struct router_reply *reply)
 }
 
 void lease_hold_answer_with_state(struct lease_call *call, const struct txn_outcome *outcome) {
-    if (!lease_hold_records_ends(call)) {
-        lease_hold_answer(call, outcome, LEASE_HOLD_UNTOLD);
-        return;
-    }
     call->reply.result = note_outcome(call, outcome ? copy_outcome(&call->arena, outcome) : NULL);
     call->has_result = true;
     read_rows(call, add_state);

@@ -46,8 +46,8 @@ static struct txn_op undo(const struct txn_op *add, bool bounded) {
     return back;
 }
 
-/* The fingerprint depends on the request alone, and is that of release 0.2.0's command. So a
- * repeated request finds its record through any router. */
+/* The fingerprint is stored in request records, so it must never change. It depends on the request
+ * alone, so a repeated request finds its record through any router. */
 static struct txn_command reservation(struct lease_call *call, const struct lease_timer *timer) {
     struct arena *arena = &call->scratch;
     struct txn_command command = *call->request.command;
@@ -58,10 +58,9 @@ static struct txn_command reservation(struct lease_call *call, const struct leas
     command.ops[command.op_count++] = lease_op_put(call->timer_key, slice_from_buf(&call->value));
     command.ops[command.op_count++] = lease_op_put(
         lease_hold_marker_key(arena, call->name.id, timer), lease_hold_marker_value(arena, timer));
-    if (!lease_hold_records_ends(call) || has_random_id) return command;
+    if (has_random_id) return command;
     command.fingerprint = txn_command_fingerprint_of(&command);
-    /* A released router records no end, so that of an earlier hold with this id would pass for
-     * this one's. */
+    /* The end of an earlier hold with this id must not pass for this one's. */
     command.ops[command.op_count++] =
         lease_op_delete(lease_row_key(arena, LEASE_ROW_END, call->name, SLICE_EMPTY));
     return command;
@@ -163,7 +162,7 @@ static void give_back_with_less(struct lease_call *call, const struct txn_outcom
         give_back(call);
 }
 
-/* Before cluster version 6, guards on the keys stand before the timer's. */
+/* The first guard is the timer's. */
 static void given_back(struct lease_call *call, const struct router_reply *reply) {
     call->hears_denial = false;
     if (reply->code != ROUTER_OK) {
@@ -171,39 +170,26 @@ static void given_back(struct lease_call *call, const struct router_reply *reply
         give_back(call);
         return;
     }
-    struct txn_outcome outcome = *reply->outcome;
-    const struct txn_guard *guard =
-        outcome.result == TXN_REFUSED_GUARD && outcome.index < call->sent.guard_count
-            ? &call->sent.guards[outcome.index]
-            : NULL;
-    if (guard && guard->kind == TXN_GUARD_EXISTS) outcome.result = TXN_REFUSED_NOT_A_NUMBER;
-    if (outcome.result == TXN_DONE) {
+    const struct txn_outcome *outcome = reply->outcome;
+    if (outcome->result == TXN_DONE) {
         call->reply.steps_skipped = call->waiver.steps;
-        lease_hold_answer(call, reply->outcome, end_of_give_back(call));
-    } else if (guard && guard->kind == TXN_GUARD_VERSION) {
+        lease_hold_answer(call, outcome, end_of_give_back(call));
+    } else if (outcome->result == TXN_REFUSED_GUARD && outcome->index == 0) {
         lease_call_read(call);
     } else {
-        give_back_with_less(call, &outcome);
+        give_back_with_less(call, outcome);
     }
 }
 
 static void give_back(struct lease_call *call) {
     ASSERT(call->version > 0 && !lease_call_is_stale(call) && lease_call_owns(call, &call->timer));
-    bool records_end = lease_hold_records_ends(call) || !lease_timer_is_plain(&call->timer);
     struct txn_command command = {0};
     lease_command_grow(&command, &call->scratch, lease_ending_room(&call->timer));
     lease_ending_add_give_back(&command, &call->timer, &call->waiver, false);
-    for (uint32_t i = 0; !records_end && i < command.op_count; i++) {
-        command.ops[i].needs_key = false;
-        command.guards[command.guard_count++] =
-            (struct txn_guard){.kind = TXN_GUARD_EXISTS, .key = command.ops[i].key};
-    }
     command.guards[command.guard_count++] = lease_guard_version(call->timer_key, call->version);
     lease_hold_add_end(&command, &call->scratch, call->name.id, &call->timer,
                        end_of_give_back(call), call->waiver.steps);
-    if (!records_end) command.op_count--; /* the last one records it */
     if (!call->waiver.steps) lease_ending_add_steps(&command, steps_of_give_back(call));
-    lease_ending_tell_missing(&call->env, &command);
     call->sent = command;
     lease_recent_holds_forget(call->env.recent_holds, call->name.id);
     const struct slice user =
@@ -322,7 +308,7 @@ static bool check_steps(struct lease_call *call, struct lease_steps given, const
                               "itself");
             return false;
         }
-        if (traits->feature != FEATURE_PLAIN_WRITES) { /* routers of 0.3.0 read every timer */
+        if (traits->operand == TXN_OPERAND_NUMBER) { /* nor for such an operand */
             buf_printf(error, "%s cannot be a step of a hold; pass it to the confirmation itself",
                        traits->name);
             return false;
@@ -396,26 +382,11 @@ static bool adopt(struct lease_call *call, struct buf *error) {
            adopt_amounts(call, &request->step_amounts, error) && lease_hold_adopt_key(call, error);
 }
 
-static enum router_code check_features(const struct lease_call *call, struct buf *error) {
-    const struct lease_request *request = &call->request;
-    for (uint32_t i = 0; request->op == LEASE_HOLD_RESERVE && i < request->command->op_count; i++)
-        if (request->command->ops[i].give_back_if_exists)
-            return router_check_feature(call->env.router, FEATURE_HOLD_GIVE_BACKS, error);
-    if (request->keeps_amount || request->give_back_ignores_bounds ||
-        lease_timer_format(&call->timer) == LEASE_TIMER_LEDGER)
-        return router_check_feature(call->env.router, FEATURE_HOLD_ENDS, error);
-    bool needs_state = request->op == LEASE_HOLD_GET || request->op == LEASE_HOLD_EXTEND ||
-                       request->step_count > 0 || request->keep.count > 0;
-    return needs_state ? router_check_feature(call->env.router, FEATURE_HOLD_STATES, error)
-                       : ROUTER_OK;
-}
-
 void lease_hold_begin(struct lease_call *call) {
     struct buf error = {0};
     call->decide = decide;
-    enum router_code code = adopt(call, &error) ? check_features(call, &error) : ROUTER_INVALID;
-    if (code != ROUTER_OK)
-        lease_call_fail(call, code, slice_from_buf(&error));
+    if (!adopt(call, &error))
+        lease_call_fail(call, ROUTER_INVALID, slice_from_buf(&error));
     else if (call->request.op == LEASE_HOLD_RESERVE)
         reserve(call);
     else if (call->request.op == LEASE_HOLD_CONFIRM)

@@ -5,8 +5,6 @@
 #include "leases/call.h"
 
 /* ---- hold_state.c ---- */
-/* Whether the cluster version lets ends be recorded, as far as the router has heard. */
-bool lease_hold_records_ends(const struct lease_call *call);
 void lease_hold_get(struct lease_call *call);
 /* Answers DONE or REFUSED with the outcome, and with a state that the caller knows. */
 void lease_hold_answer(struct lease_call *call, const struct txn_outcome *outcome,

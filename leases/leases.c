@@ -6,10 +6,9 @@
 #include "leases/call.h"
 #include "leases/renew.h"
 
-void lease_mark_if_short(const struct lease_env *env, struct txn_op *put, uint64_t ttl_ms) {
+void lease_mark_if_short(struct txn_op *put, uint64_t ttl_ms) {
     ASSERT(txn_op_traits(put->kind)->tracks);
-    put->tracked =
-        ttl_ms <= RANGE_RENEW_TTL_MS_MAX && router_has(env->router, FEATURE_RENEWALS_IN_MEMORY);
+    put->tracked = ttl_ms <= RANGE_RENEW_TTL_MS_MAX;
     put->lease = put->tracked ? RANGE_TIMER_IN_MEMORY : RANGE_TIMER_LOGGED;
 }
 
@@ -28,7 +27,7 @@ static void grant(struct lease_call *call) {
     call->timer = (struct lease_timer){.ttl_ms = call->request.ttl_ms, .owner = call->request.user};
     lease_call_add_creation(call, &command, &call->timer);
     ASSERT(slice_equal(command.ops[0].key, call->timer_key));
-    lease_mark_if_short(&call->env, &command.ops[0], call->timer.ttl_ms);
+    lease_mark_if_short(&command.ops[0], call->timer.ttl_ms);
     lease_call_write(call, command, call->request.user, renewed);
 }
 
@@ -42,7 +41,7 @@ static struct txn_guard still_open(const struct lease_call *call) {
 static void renew(struct lease_call *call) {
     struct txn_guard guard = still_open(call);
     struct txn_op op = lease_op_put(call->timer_key, guard.value);
-    lease_mark_if_short(&call->env, &op, call->timer.ttl_ms);
+    lease_mark_if_short(&op, call->timer.ttl_ms);
     const struct txn_command command = {
         .guard_count = 1, .guards = &guard, .op_count = 1, .ops = &op};
     lease_call_write(call, command, call->request.user, renewed);

@@ -1,5 +1,5 @@
 /* Leases, and holds that lapse (docs/internals/leases.md). Each call is a chain of requests to a
- * router, on its thread. It needs no timer, and router_free ends it. Since cluster version 5. */
+ * router, on its thread. It needs no timer, and router_free ends it. */
 #ifndef FLOTILLA_LEASES_LEASES_H
 #define FLOTILLA_LEASES_LEASES_H
 
@@ -32,15 +32,13 @@ enum lease_op {
     LEASE_LIST,         /* those behind `id`, in unsigned order */
     LEASE_WRITE,        /* id, command: the key of each put is attached to the lease */
     /* ttl_ms, command, steps; id, or 0 for one derived from the command's request id, or a random
-     * one. Each add of the command is undone when the hold lapses; its other operations stay. An
-     * add's `give_back_if_exists` needs cluster version 8. */
+     * one. Each add of the command is undone when the hold lapses; its other operations stay. */
     LEASE_HOLD_RESERVE,
     LEASE_HOLD_CONFIRM, /* id, keep, step_amounts; `command`, if any, joins the transaction */
     LEASE_HOLD_RELEASE, /* id: gives back now. Also tries a refused give-back again. */
     LEASE_HOLD_LIST,    /* like LEASE_LIST; key */
-    /* Since cluster version 6: */
-    LEASE_HOLD_GET,    /* id; NOT_FOUND only if the state is UNKNOWN */
-    LEASE_HOLD_EXTEND, /* id, ttl_ms: it lasts at least so long from now */
+    LEASE_HOLD_GET,     /* id; NOT_FOUND only if the state is UNKNOWN */
+    LEASE_HOLD_EXTEND,  /* id, ttl_ms: it lasts at least so long from now */
 };
 
 /* The first three are stored (rows.h). */
@@ -92,13 +90,11 @@ struct lease_request {
     /* With a request id, a repeated RESERVE or CONFIRM gets the first answer. That of a CONFIRM may
      * consist of the request id alone. */
     const struct txn_command *command;
-    /* Since cluster version 6: */
     const struct router_once *once; /* only RESERVE, CONFIRM: key and result; NULL: none */
     uint32_t step_count;            /* RESERVE: operations that only the confirmation does */
     const struct txn_op *steps;
     /* CONFIRM of a part: for the adds of the reservation, and for those among its steps. */
     struct lease_amounts keep, step_amounts;
-    /* Since cluster version 7: */
     struct lease_steps on_release, on_lapse; /* RESERVE; if one is refused, all are skipped */
     bool give_back_ignores_bounds;           /* RESERVE */
     /* CONFIRM of a part, in place of the two lists. All adds of the reservation and of `steps` are

@@ -83,8 +83,6 @@ static void note_range(void *ctx, const struct range_status *status) {
 }
 
 static void look(struct lease_reaper *reaper, struct range_store *store, uint64_t now) {
-    /* A give-back records the hold's end only if its router knows the version. */
-    router_set_cluster_version(reaper->env.router, range_store_version(store));
     uint64_t restore_phase = range_store_restore_phase(store);
     bool restored = reaper->look_us > 0 && restore_phase != reaper->restore_phase;
     reaper->restore_phase = restore_phase;
@@ -93,11 +91,11 @@ static void look(struct lease_reaper *reaper, struct range_store *store, uint64_
         span_of(link)->is_led = false;
         if (restored) end_span(reaper, span_of(link));
     }
-    if (range_store_has(store, FEATURE_LEASES) && range_store_takes_writes(store))
+    /* The cluster version comes with the moment of a restore, which renews every timer. */
+    if (range_store_version(store) != CLUSTER_VERSION_UNKNOWN && range_store_takes_writes(store))
         range_store_status(store, note_range, reaper);
     LIST_FOR_EACH (link, &reaper->spans) {
         struct lease_span *span = span_of(link);
-        span->records = range_store_has(store, FEATURE_RENEWALS_IN_MEMORY);
         span->opened_ts = range_store_opened_ts(store);
         span->clock = reaper->clock;
         if (span->is_led)

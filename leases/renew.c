@@ -135,7 +135,7 @@ static void take_rows(struct batch *batch, const struct router_reply *reply, str
             command->guards[command->guard_count++] =
                 (struct txn_guard){.kind = TXN_GUARD_EQUALS, .key = row->key, .value = row->value};
             command->ops[command->op_count] = lease_op_put(row->key, row->value);
-            lease_mark_if_short(&batch->env, &command->ops[command->op_count++], timer.ttl_ms);
+            lease_mark_if_short(&command->ops[command->op_count++], timer.ttl_ms);
         }
     }
 }
@@ -257,13 +257,6 @@ void lease_renew(const struct lease_env *env, const struct lease_request *reques
     ASSERT(request->op == LEASE_KEEP_ALIVE);
     struct lease_request each = *request;
     if (each.deadline_us == 0) each.deadline_us = env->now_us(env->ctx) + LEASE_TIMEOUT_US;
-    if (!router_has(env->router, FEATURE_RENEWALS_IN_MEMORY)) {
-        for (uint32_t i = 0; i < count; i++) {
-            each.id = renewals[i].id;
-            lease_begin_call(env, &each, done, renewals[i].ctx);
-        }
-        return;
-    }
     if (count > 1) qsort(renewals, count, sizeof(*renewals), lease_compare_ids);
     for (uint32_t first = 0; first < count;) {
         uint32_t together = count_together(env->router, renewals + first, count - first);

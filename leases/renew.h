@@ -12,7 +12,7 @@ struct lease_renewal {
 
 /* `request` is a KEEP_ALIVE, whose id is ignored. `done` comes exactly once for each renewal, with
  * its `ctx`, in any order and possibly before this returns. It sorts the array, and keeps none of
- * it. Before cluster version 6 each lease is renewed by a write of its own. */
+ * it. */
 void lease_renew(const struct lease_env *env, const struct lease_request *request,
                  struct lease_renewal *renewals, uint32_t count, lease_done_fn *done);
 

@@ -27,14 +27,10 @@
  *
  *          refused key (bytes) ‖ (give_back_if_exists u8)*, one for each add
  *
- * Format 5 is for a *shared* lease, which routers make for keys with a ttl (router/expiring/), from
- * cluster version 10 on. It is format 1 without adds, and goes on: ends_ts varint.
+ * Format 5 is for a *shared* lease, which routers make for keys with a ttl (router/expiring/).
+ * It is format 1 without adds, and goes on: ends_ts varint.
  *
- * A timer has the least format that can say it, and is *plain* with format 1. Release 0.2.0 would
- * skip the steps of format 2, and 0.3.0 the steps and entries of format 3. They refuse those
- * formats, and the marker that guards the confirmations which they send unread is absent. Steps,
- * ends and stretches are written from cluster version 6 on, format 3 from version 7 on, and format
- * 4 from version 8 on. */
+ * A timer has the least format that can say it, and is *plain* with format 1. */
 #ifndef FLOTILLA_LEASES_ROWS_H
 #define FLOTILLA_LEASES_ROWS_H
 

@@ -154,7 +154,8 @@ uint64_t lease_sweeper_turn(struct lease_sweeper *sweeper, struct range_store *s
     if (sweeper->span_count == 0 && now >= sweeper->pass_us) {
         sweeper->pass_us = now + period_us(sweeper);
         sweeper->now_ts = 0;
-        if (range_store_has(store, FEATURE_HOLD_STATES))
+        /* Until placement has answered, the window may be shorter than the cluster's. */
+        if (range_store_version(store) != CLUSTER_VERSION_UNKNOWN)
             range_store_status(store, add_spans, sweeper);
     }
     while (sweeper->span_count > 0 && !range_store_takes_writes(store))

@@ -4,7 +4,7 @@
  * 1. One write replaces a portion, so a journal has no gap at any moment.
  * 2. An entry that was written after the copy was read is never removed.
  *
- * Since cluster version 8. Threads: any. */
+ * Threads: any. */
 #ifndef FLOTILLA_ROUTER_ARCHIVE_H
 #define FLOTILLA_ROUTER_ARCHIVE_H
 

@@ -1,5 +1,5 @@
 /* For a write that depends on many keys: it may be larger than a command, and it may keep other
- * writers away while it is prepared. Both need cluster version 6. Threads: the router's. */
+ * writers away while it is prepared. Threads: the router's. */
 #ifndef FLOTILLA_ROUTER_BULK_H
 #define FLOTILLA_ROUTER_BULK_H
 

@@ -98,8 +98,6 @@
 #define ROUTER_WATCH_NARROW_NODES 3u
 #define ROUTER_WATCH_NODE_COST_US 1000u
 #define ROUTER_WATCH_JOIN_US 500u
-/* After a cluster below version 6 has refused the timestamp of a round. */
-#define ROUTER_WATCH_BRING_RETRY_US 10000000u
 /* An idle watch has a round so often. If the costs of the router's watches and of their pieces add
  * up to more, that sum is the pause, up to the maximum. In a crowd a watch costs more (rounds.c).
  */
@@ -136,8 +134,6 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX
 
 /* After a read or a conflict, no clean-up that removes locks is delayed for so long. */
 #define ROUTER_LINGER_SUSPEND_US 20000u
-/* After a range has refused a hand-over for its cluster version, none is tried for so long. */
-#define ROUTER_HAND_OVER_PAUSE_US 1000000u
 
 /* A node's admission queue has so many permits at least, if the node answers them in time. */
 #define ROUTER_WINDOW_MIN_DEFAULT 128u

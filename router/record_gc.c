@@ -9,9 +9,8 @@
  *   4. Each record gets its FORGET, and expires from then on. That of a part that was released
  *      early gets it only if its anchor has the outcome: a recovery would find the part missing.
  *
- * A pass reads `lock`, which holds only what is open. Before cluster version 5 the open records
- * lie in `meta`, among all that expire. So passes read that too, until one has found none there
- * after the upgrade.
+ * A pass reads `lock`, which holds only what is open. Open records that were stored before cluster
+ * version 5 lie in `meta`, among all that expire. So passes read that too, until one finds none.
  *
  * One request is under way at a time. Other replicas' nodes may do the same, which does no harm. */
 #include "router/record_gc.h"
@@ -37,7 +36,6 @@ struct router_record_gc {
     uint64_t age_ts;
     uint64_t next_pass_us;
     struct buf lock_cursor, meta_cursor; /* both empty: between two passes */
-    bool finalized;                      /* no new open record comes into `meta` */
     bool meta_wanted;                    /* the next pass reads it */
     uint64_t found;                      /* open records, ever */
     /* ---- the batch ---- */
@@ -185,7 +183,7 @@ void router_record_gc_read(struct router_record_gc *gc) {
     bool begins = !is_in_pass(gc);
     bool reads_meta = begins ? gc->meta_wanted : gc->meta_cursor.len > 0;
     if (begins || gc->lock_cursor.len > 0) scan(gc, STORAGE_LOCK, &gc->lock_cursor);
-    if (begins) gc->meta_wanted = !gc->finalized;
+    if (begins) gc->meta_wanted = false;
     uint64_t found = gc->found;
     if (reads_meta) scan(gc, STORAGE_META, &gc->meta_cursor);
     if (gc->found > found) gc->meta_wanted = true;
@@ -201,10 +199,6 @@ void router_record_gc_go_on(struct router_record_gc *gc, uint64_t now_us) {
                                            .keys = &gc->batch->record.key};
     gc->asking = true;
     router_submit(gc->router, &request, now_us, on_now, gc);
-}
-
-void router_record_gc_set_finalized(struct router_record_gc *gc) {
-    gc->finalized = true;
 }
 
 bool router_record_gc_busy(const struct router_record_gc *gc) {

@@ -23,8 +23,6 @@ void router_record_gc_free(struct router_record_gc *gc);
 bool router_record_gc_due(const struct router_record_gc *gc, uint64_t now_us);
 void router_record_gc_read(struct router_record_gc *gc);
 void router_record_gc_go_on(struct router_record_gc *gc, uint64_t now_us);
-/* The cluster has version 5, so new records are where they are cheap to find. */
-void router_record_gc_set_finalized(struct router_record_gc *gc);
 bool router_record_gc_busy(const struct router_record_gc *gc); /* a pass is under way */
 
 #endif

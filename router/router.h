@@ -110,23 +110,21 @@ enum router_op {
 
 /* An idempotency key: of a user's writes under one key, the first that is done or refused decides.
  * The command may be empty. It has no request id, unless it is an attempt (txn/attempt.h), whose
- * failed guards are conflicts: they are not recorded, and never `replayed`. Since cluster
- * version 6.
+ * failed guards are conflicts: they are not recorded, and never `replayed`.
  *
  * A GET without keys that has one is a look-up. It writes nothing. Its reply has the `outcome`,
  * without numbers, and the `once` of the run that has decided, or no outcome if none has. */
 struct router_once {
     struct slice key;
     struct slice result; /* stored if the write is done */
-    /* At most one of these, since cluster version 7. A repeat is MISMATCH unless both runs have the
+    /* At most one of these. A repeat is MISMATCH unless both runs have the
      * same fingerprint, or both ask for the same steps and have them, or both have neither. With
      * neither, a repeat must have the same operations if the first ran at cluster version 11 or
      * later, unless that repeat is an attempt or has no operation. */
     struct slice fingerprint;
     bool same_steps;
     /* Not empty: the key of one of the operations, at which the outcome is kept (once/scoped.h).
-     * Under another scope `key` is new. It excludes `result`, attempts, and the fields below. Since
-     * cluster version 8. */
+     * Under another scope `key` is new. It excludes `result`, attempts, and the fields below. */
     struct slice scope;
     /* Of a look-up: the user whose key it is, which may be ACCESS_ROOT. Empty: the request's. The
      * caller has checked that the request's user may ask. */
@@ -169,7 +167,7 @@ enum status router_once_check(const struct router_once *once, const struct txn_c
 struct range_auditor;
 
 /* Holds that end atomically with a write. A router refuses them: lease_end_holds (leases/write.h)
- * turns them into guards and operations. Since cluster version 7. */
+ * turns them into guards and operations. */
 struct router_hold_ends {
     uint32_t count;                      /* not 0 */
     bool admin;                          /* as in lease_request */
@@ -213,7 +211,6 @@ struct router_request {
     struct slice record_id;  /* GET, without a claim: as in range_request. Of once/ alone. */
     struct slice start, end; /* SCAN, WATCH, over any ranges, in order; empty end: no end */
     bool reverse, keys_only;
-    /* Since cluster version 5: */
     bool with_meta;                 /* GET, SCAN: rows have `meta` */
     bool count_only;                /* SCAN: the reply has `count` in place of rows */
     bool narrowed;                  /* set by router_submit_narrowed alone */
@@ -239,7 +236,7 @@ struct router_request {
      * writes. GET, SCAN: its transaction holds locks; this is not sent to another router. */
     uint64_t claim_age;
     /* WRITE of a lone put with a ttl; not 0: its record is that of the same put with this lease,
-     * which is how clients make it before cluster version 10. */
+     * as which a client may have made it before cluster version 10. */
     int64_t fallback_lease;
     uint64_t range_id; /* operators */
     uint64_t to_node;  /* TRANSFER, CLOSE; IMPORT, if it stages a part of a table */
@@ -276,7 +273,7 @@ struct router_reply {
     bool more; /* SCAN: a limit or the deadline ended it, perhaps before any row; go on at `resume`
                 */
     uint32_t ranges_left;     /* SCAN, more: about how many ranges the rest lies in; 0: unknown */
-    uint32_t cluster_version; /* SCAN: as far as the router knows; 0 from an older one */
+    uint32_t cluster_version; /* SCAN: as far as the router knows */
     /* READ_AT: the timestamp of the cut. Stale reads: every write of the ranges read up to this
      * timestamp is shown (the smallest of what the ranges said, each of which shows nothing above
      * its own); 0: no more than that. */

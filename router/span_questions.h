@@ -1,6 +1,5 @@
 /* Questions about a span: its count, its estimated size, and keys that divide it into about equal
- * parts. This only says which request comes next. Its owner sends that to a router, if that has
- * FEATURE_SPAN_QUESTIONS.
+ * parts. This only says which request comes next. Its owner sends that to a router.
  *
  * A first pass of sampling scans (range/protocol/sample_row.h) finds the size. A second, finer one
  * finds *marks*: keys with the bytes before them. The cuts are chosen among these.

@@ -1,5 +1,5 @@
 /* One call that waits in line for a lock (docs/internals/locks.md). A lock is a user's key that is
- * put under a lease while it is absent. Threads: the router's. Since cluster version 6. */
+ * put under a lease while it is absent. Threads: the router's. */
 #ifndef FLOTILLA_LEASES_LOCK_QUEUE_H
 #define FLOTILLA_LEASES_LOCK_QUEUE_H
 

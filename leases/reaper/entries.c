@@ -81,8 +81,8 @@ static uint64_t due_us_of(const struct lease_span *span, const struct lease_time
                           const struct lease_entry *entry) {
     if (timer->closed) return lease_span_now_us(span) + (timer->shared ? 0 : FINISH_US);
     uint64_t wait_us = lease_span_wait_ms(span, timer, entry) * 1000;
-    /* A restore renews every timer, since their owners must first find the new cluster. Before
-     * cluster version 7, only the nodes that saw it know when. */
+    /* A restore renews every timer, since their owners must first find the new cluster. If
+     * it ended before cluster version 7, only the nodes that saw it know when. */
     uint64_t renewed_us = span->restored_us > 0 ? span->restored_us + timer->ttl_ms * 1000 : 0;
     return max_u64(lease_span_now_us(span) + wait_us, renewed_us);
 }

@@ -186,11 +186,8 @@ static void served_read(void *ctx, const struct router_reply *reply) {
 static void begin_loading(struct lease_span *span) {
     span->phase = SPAN_LOADING;
     rewind_scan(span);
-    span->reading = span->records;
-    if (span->records)
-        lease_span_read_served(span, served_read);
-    else
-        load(span);
+    span->reading = true;
+    lease_span_read_served(span, served_read);
 }
 
 static void looked(void *ctx, const struct router_reply *reply) {

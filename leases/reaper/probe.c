@@ -70,7 +70,7 @@ static void send_if_due(struct lease_span *span, struct lease_probe *probe,
                                      .at = RANGE_AT_NOW,
                                      .key_count = 1,
                                      .keys = &key};
-    if (kind != PROBE_READ && router_has(span->env.router, FEATURE_HOLD_STATES))
+    if (kind != PROBE_READ)
         request = (struct router_request){.op = ROUTER_WRITE, .command = &command};
     request.deadline_us = now + SPAN_OUTAGE_US;
     request.is_admitted = true;

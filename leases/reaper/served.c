@@ -181,7 +181,7 @@ void lease_span_record_served(struct lease_span *span) {
     bool serves =
         lease_probe_is_up(&span->renewals, now) && span->confirmations.state != PROBE_DOWN;
     if (!serves) served->began_ts = 0;
-    if (!span->records || served->busy) return;
+    if (served->busy) return;
     bool goes_on = served->stretches.count > 0 && now < served->until_us + BACKLOG_US &&
                    has_backlog(span, now);
     if (now >= served->until_us && !goes_on) {

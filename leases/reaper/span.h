@@ -100,7 +100,6 @@ struct lease_span {
     struct list_node link;
     struct buf start, end; /* of its timers' keys */
     bool is_led;           /* as of this look */
-    bool records;          /* the cluster version allows stretches */
     uint64_t commit_ts;    /* of its range, then */
     uint64_t inherited_ts; /* the same at the first look: older timers had another leader */
     uint64_t opened_ts;    /* range_store_opened_ts */

@@ -61,7 +61,7 @@ void router_coordinator_free(struct router_coordinator *coordinator) {
 }
 
 void router_coordinator_stop_handing_over(struct router_coordinator *coordinator) {
-    coordinator->hands_over_from_us = UINT64_MAX;
+    coordinator->keeps_keys = true;
 }
 
 bool router_coordinator_idle(const struct router_coordinator *coordinator) {
@@ -164,8 +164,7 @@ static void begin_transaction(struct coordinator_client *client) {
     transaction->age = call->age;
     if (call->user.len > 0) transaction->user = arena_copy(&transaction->arena, call->user);
     transaction->client = client;
-    transaction->hands_over =
-        call->holds_claims && call->router->now_us >= client->coordinator->hands_over_from_us;
+    transaction->hands_over = call->holds_claims && !client->coordinator->keeps_keys;
     client->transaction = transaction;
     client->was_uncertain = part->uncertain;
     coordinator_write_enter(client, WRITE_COMMITTING);

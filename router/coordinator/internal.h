@@ -39,13 +39,11 @@ struct router_coordinator {
     struct router_alarm linger_alarm; /* when the first has waited long enough */
     uint64_t linger_suspended_until_us;
     struct list_node handed_over; /* transactions that linger without locks, and for longer */
-    uint64_t hands_over_from_us;  /* no commit hands its keys over before then */
+    bool keeps_keys;              /* no commit hands its keys over any more */
     struct router_shortcuts shortcuts;
     struct list_node interval_locks;
     uint32_t interval_lock_count;
-    struct idmap heartbeats;        /* struct router_heartbeat, by range */
-    uint64_t beats_singly_until_us; /* a range has refused a batch of heartbeats */
-    uint64_t leaves_marks_until_us; /* a node has refused an `unmarked` step */
+    struct idmap heartbeats;     /* struct router_heartbeat, by range */
     uint64_t heard_ts, heard_us; /* the newest timestamp of a prewrite, and when it came; 0: none */
     bool is_time_assumed;        /* those are by the router's own clock, which may be ahead */
 };
@@ -108,7 +106,6 @@ struct participant {
     struct participant *next; /* in its line (transaction_cut.c); NULL: none */
     bool follows;             /* it is the `next` of another */
     bool sent_once; /* its prewrite, which that attempt has answered: no copy is on its way */
-    bool unmarked;  /* its last question said so */
     /* ---- what its range has answered ---- */
     enum hold hold;
     bool untouched; /* its range has not even heard of it */

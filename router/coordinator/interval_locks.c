@@ -274,9 +274,7 @@ static enum router_code check_bounds(const struct router_request *scan, struct b
     return error->len > 0 ? ROUTER_INVALID : ROUTER_OK;
 }
 
-/* While the cluster's version is not known, the nodes judge it. */
-static enum router_code check(const struct router *router, const struct router_request *scan,
-                              struct buf *error) {
+static enum router_code check(const struct router_request *scan, struct buf *error) {
     const enum range_claim_action action = scan->claim->action;
     if (!range_claim_is_sound(scan->claim) ||
         (action != RANGE_CLAIM_ACQUIRE && action != RANGE_CLAIM_RENEW &&
@@ -285,9 +283,6 @@ static enum router_code check(const struct router *router, const struct router_r
         return ROUTER_INVALID;
     }
     if (action == RANGE_CLAIM_RELEASE) return ROUTER_OK;
-    if (router->cluster_version != CLUSTER_VERSION_UNKNOWN &&
-        router_check_feature(router, FEATURE_LOCKED_SCANS, error) != ROUTER_OK)
-        return ROUTER_INVALID;
     return check_bounds(scan, error);
 }
 
@@ -343,7 +338,7 @@ void coordinator_submit_interval_claim(struct router_coordinator *coordinator,
                                        const struct router_request *scan,
                                        struct router_callback client) {
     struct buf error = {0};
-    enum router_code code = check(coordinator->router, scan, &error);
+    enum router_code code = check(scan, &error);
     bool is_under_way = false;
     if (code == ROUTER_OK && scan->claim->action == RANGE_CLAIM_RELEASE)
         release(coordinator, scan);

@@ -65,8 +65,8 @@ enum range_request_kind router_request_kind(enum router_op op) {
     return kinds[op];
 }
 
-/* A read says `reserved` only where that makes a difference, because nodes from before cluster
- * version 5 refuse the flag. A write says it in its command, and exports need not. */
+/* A read says `reserved` only where that makes a difference. A write says it in its command, and
+ * exports need not. */
 static bool reaches_reserved_rows(const struct range_request *request) {
     if (request->key_count > 0) /* a GET, whose keys are in order */
         return txn_key_is_reserved(request->keys[request->key_count - 1]);
@@ -76,8 +76,7 @@ static bool reaches_reserved_rows(const struct range_request *request) {
 }
 
 /* A write says so in its command. */
-static bool wants_short_keys(const struct router *router, const struct range_request *request) {
-    if (!feature_is_on(FEATURE_SHORT_KEYS, router->cluster_version)) return false;
+static bool wants_short_keys(const struct range_request *request) {
     if (request->kind == RANGE_GET || request->kind == RANGE_SCAN) return request->reserved;
     if (request->kind == RANGE_WATCH) return request->reserved || request->watch->exports;
     return request->kind == RANGE_EXPORT;
@@ -90,9 +89,7 @@ static struct slice client_of(const struct router_part *part) {
     bool is_shown =
         claim && (claim->action == RANGE_CLAIM_ACQUIRE || claim->action == RANGE_CLAIM_RENEW ||
                   claim->action == RANGE_CLAIM_AWAIT);
-    if ((!is_shown && part->locks_met == 0) ||
-        !feature_is_on(FEATURE_ACTIVITY, call->router->cluster_version))
-        return SLICE_EMPTY;
+    if (!is_shown && part->locks_met == 0) return SLICE_EMPTY;
     if (claim && (claim->for_write || claim->end.len > 0)) return claim->client;
     return range_client_name_encode(account_caller(call->admittance.account),
                                     &call->router->scratch);
@@ -123,8 +120,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
     if (call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE) request.split_key = call->anchor;
     if (call->op == ROUTER_CHANGE_REPLICAS) request.epoch = call->epoch;
     /* A leader knows a transaction's locks by its request id, which a scope replaces. */
-    request.holds_claims = call->op == ROUTER_WRITE && call->holds_claims &&
-                           router_has(call->router, FEATURE_SCOPED_TRANSACTIONS);
+    request.holds_claims = call->op == ROUTER_WRITE && call->holds_claims;
     if (call->op == ROUTER_SCAN) fill_scan(part, &request);
     if (call->op == ROUTER_WATCH) router_watch_fill(part, &request);
     if (call->op == ROUTER_EXPORT) router_export_fill(call, &request);
@@ -138,7 +134,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
         request.record_id = call->record_id;
     }
     request.reserved = !call->narrowed && reaches_reserved_rows(&request);
-    request.short_keys = wants_short_keys(call->router, &request);
+    request.short_keys = wants_short_keys(&request);
     range_request_encode(frame, &request);
 }
 

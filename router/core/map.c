@@ -102,9 +102,6 @@ void router_on_no_range(struct router *router, uint64_t range_id) {
 /* The map may be older than what refusals taught: each range is judged by its epoch, and a leader
  * is believed only where none is known. */
 void router_on_ranges(struct router *router, const struct router_range *ranges, size_t count) {
-    /* The maps of a placement before release 0.2.0 tell no version. */
-    if (count > 0 && router->cluster_version == CLUSTER_VERSION_UNKNOWN)
-        router->cluster_version = CLUSTER_VERSION_AUTOMATIC;
     if (count > 0) router->map_seen = true;
     bool learned = false;
     for (size_t i = 0; i < count; i++) {

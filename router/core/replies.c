@@ -247,10 +247,9 @@ static enum status on_unawaited(struct router *router, uint64_t node_id,
         admission_hear_slow_disk(&router_node(router, node_id)->queue.admission, router->now_us);
         return STATUS_OK;
     }
-    if (is_signal || range_signal_is_packed(reply->call_id)) {
+    if (is_signal) {
         admission_hear(&router_node(router, node_id)->queue.admission,
-                       range_signal_unpack(is_signal ? reply->signal : reply->call_id),
-                       router->now_us);
+                       range_signal_unpack(reply->signal), router->now_us);
         return STATUS_OK;
     }
     if (router_nearby_probe_answered(router, node_id, reply->call_id)) return STATUS_OK;
@@ -275,7 +274,7 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
         router_stale_refused(part, reply);
         return STATUS_OK;
     }
-    /* INVALID too: an older program does not know such reads, and the leader's word counts. */
+    /* Whatever a follower refuses, the leader's word counts. */
     if (part->at_follower && reply->code != RANGE_REPLY_OK) {
         router_nearby_refused(part, reply);
         return STATUS_OK;

@@ -401,9 +401,6 @@ struct router {
     /* ---- of router/watching/; the core does not use it ---- */
     struct {
         uint64_t watch_count, piece_count;
-        bool closes;       /* the last node that answered a CLOSE has taken it */
-        uint64_t retry_us; /* one has not: no round begins before */
-        uint64_t bring_us; /* a node has refused a timestamp: no round brings one before */
         uint64_t wide_us, next_wide_us; /* when the last wide round began, and the next one may */
     } watching;
     /* ---- of router/once/, as in router_plaintext_leases; the core does not use them ---- */

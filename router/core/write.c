@@ -3,38 +3,18 @@
 #include "txn/reserved/short_form.h"
 #include "txn/safeguards.h"
 
-/* Nodes cannot decode consent before the cluster has the feature, so until then the router refuses
- * raw changes in their place. A part is cut from a write that has passed, and has lost its consent
- * since. */
-static enum router_code check_safeguards(struct router *router, const struct txn_command *command,
-                                         struct buf *error) {
-    if (command->part || router_has(router, FEATURE_SAFEGUARDS)) return ROUTER_OK;
-    const struct txn_op *raw = txn_safeguards_refused_op(command);
-    if (raw) {
-        txn_safeguards_explain(error, raw->key);
-        return ROUTER_INVALID;
-    }
-    if (router->cluster_version == CLUSTER_VERSION_UNKNOWN && txn_command_consents(command))
-        return router_check_feature(router, FEATURE_SAFEGUARDS, error);
-    return ROUTER_OK;
-}
-
 /* Consent is no part of what was asked: with it or without, a repeat finds the record of its
  * request id. */
 static void restate_consent(struct router_call *call, struct txn_command *command) {
     const struct txn_command plain = txn_command_without_consent(*command, &call->arena);
-    if (!router_has(call->router, FEATURE_SAFEGUARDS))
-        *command = plain;
-    else if (!command->part)
-        command->fingerprint = txn_command_fingerprint_of(&plain);
+    command->fingerprint = txn_command_fingerprint_of(&plain);
 }
 
 static void encode(struct router_call *call, const struct txn_command *command) {
     struct router *router = call->router;
     struct txn_command sent = *command;
-    if (txn_command_consents(command)) restate_consent(call, &sent);
-    sent.short_keys = feature_is_on(FEATURE_SHORT_KEYS, router->cluster_version) &&
-                      txn_command_can_be_shortened(command);
+    if (!command->part && txn_command_consents(command)) restate_consent(call, &sent);
+    sent.short_keys = txn_command_can_be_shortened(command);
     buf_clear(&router->encoded);
     txn_command_encode(&router->encoded, &sent);
 }
@@ -49,15 +29,10 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
         command = &widened;
     }
     struct buf error = {0};
-    const enum feature feature = txn_ops_feature(command->ops, command->op_count);
     enum router_code code =
         txn_command_check(command, &error) == STATUS_OK ? ROUTER_OK : ROUTER_INVALID;
-    if (code == ROUTER_OK) code = check_safeguards(router, command, &error);
-    if (code == ROUTER_OK && feature != FEATURE_PLAIN_WRITES)
-        code = router_check_feature(router, feature, &error);
     /* A range would keep such a key for good. Only router/expiring/ can give it a lease. */
-    if (code == ROUTER_OK && feature != FEATURE_PLAIN_WRITES &&
-        txn_ops_have_ttl(command->ops, command->op_count)) {
+    if (code == ROUTER_OK && txn_ops_have_ttl(command->ops, command->op_count)) {
         buf_printf(&error, "this kind of write cannot have a ttl");
         code = ROUTER_INVALID;
     }

@@ -267,13 +267,10 @@ static bool check_counters(const struct txn_command *command, struct buf *error)
 }
 
 /* A user's keys are checked here, because the command that is sent may name any row. */
-static enum router_code admit(struct router *router, const struct router_request *request,
-                              struct buf *error) {
+static bool admit(const struct router_request *request, struct buf *error) {
     struct txn_command command = *request->command;
     if (!request->narrowed) command.reserved = true;
-    if (txn_command_check(&command, error) != STATUS_OK || !check_counters(&command, error))
-        return ROUTER_INVALID;
-    return router_check_feature(router, FEATURE_EXPIRING_KEYS, error);
+    return txn_command_check(&command, error) == STATUS_OK && check_counters(&command, error);
 }
 
 /* Says so before any lease is granted. */
@@ -297,9 +294,8 @@ void router_expiring_submit(struct router *router, const struct router_request *
         return;
     }
     struct buf error = {0};
-    const enum router_code code = admit(router, request, &error);
-    if (code != ROUTER_OK) {
-        done(ctx, &(struct router_reply){.code = code, .text = slice_from_buf(&error)});
+    if (!admit(request, &error)) {
+        done(ctx, &(struct router_reply){.code = ROUTER_INVALID, .text = slice_from_buf(&error)});
         buf_done(&error);
         return;
     }

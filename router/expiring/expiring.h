@@ -1,5 +1,5 @@
-/* Writes whose puts or inserts have a ttl (docs/internals/leases.md, "Keys with a ttl"). Since
- * cluster version 10. Threads: the router's, inside an entry point. */
+/* Writes whose puts or inserts have a ttl (docs/internals/leases.md, "Keys with a ttl").
+ * Threads: the router's, inside an entry point. */
 #ifndef FLOTILLA_ROUTER_EXPIRING_EXPIRING_H
 #define FLOTILLA_ROUTER_EXPIRING_EXPIRING_H
 

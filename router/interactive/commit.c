@@ -152,14 +152,8 @@ static void on_commit(void *ctx, const struct router_reply *reply) {
     struct router_txn *txn = ctx;
     enum router_code code = reply->code;
     if (!router_txn_take_answer(txn)) return;
-    if (router_txn_is_server_end(reply->reason)) {
+    if (router_txn_is_server_end(reply->reason))
         router_txn_note_ended(txn, reply->reason, reply->text);
-    } else if (code == ROUTER_INVALID &&
-               txn->has_shortcuts) { /* an older router may have taken over */
-        txn->has_shortcuts = false;
-        send_commit(txn);
-        return;
-    }
     txn->outcome.met_standby = reply->reason == REASON_STANDBY;
     if (is_all_released(txn, reply)) router_lock_set_clear(&txn->locks);
     if (code == ROUTER_OK && router_txn_has_key(txn) && txn->outcome.state == ROUTER_TXN_UNKNOWN)

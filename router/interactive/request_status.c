@@ -56,8 +56,6 @@ static void on_probed(void *ctx, const struct router_reply *reply) {
     } else if (reply->outcome->result == TXN_DONE) {
         outcome.state = ROUTER_TXN_COMMITTED;
         outcome.commit_ts = reply->outcome->commit_ts;
-    } else if (reply->outcome->result == TXN_REFUSED_REQUEST_ID_REUSED) {
-        buf_printf(&text, "the anchor's leader cannot report the status; upgrade it");
     } else if (!inquiry->inserts) {
         inquiry->inserts = true;
         send_probe(inquiry);

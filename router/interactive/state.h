@@ -47,7 +47,7 @@ struct router_txn {
     bool pinned; /* something was read without a lock: start_ts moves no more */
     struct router_lock_set locks;
     struct router_interval_set intervals; /* under the claim of `locks` */
-    bool has_shortcuts; /* its router has read with a lock, so it knows `claim_age` too */
+    bool has_shortcuts; /* its router has read with a lock, and may release the locks too */
     struct router_write_buffer writes;
     struct buffered_hold_ends *hold_ends; /* NULL until the first */
     struct router_once once;              /* its key is empty if it has none */

@@ -56,21 +56,18 @@ static void on_rows(void *ctx, const struct router_reply *reply) {
     memory_free(look_up);
 }
 
-static enum router_code admit(const struct router *router, const struct router_once *once,
-                              struct buf *error) {
-    if (!router_once_check_owner(once, error)) return ROUTER_INVALID;
-    if (once->key.len > 0 && once->key.len <= ROUTER_ONCE_KEY_BYTES_MAX)
-        return router_check_feature(router, FEATURE_IDEMPOTENCY_KEYS, error);
+static bool admit(const struct router_once *once, struct buf *error) {
+    if (!router_once_check_owner(once, error)) return false;
+    if (once->key.len > 0 && once->key.len <= ROUTER_ONCE_KEY_BYTES_MAX) return true;
     buf_printf(error, "an idempotency key has 1 to %u bytes", ROUTER_ONCE_KEY_BYTES_MAX);
-    return ROUTER_INVALID;
+    return false;
 }
 
 void router_once_look_up(struct router *router, const struct router_request *request,
                          router_done_fn *done, void *ctx) {
     struct buf error = {0};
-    enum router_code code = admit(router, request->once, &error);
-    if (code != ROUTER_OK) {
-        done(ctx, &(struct router_reply){.code = code, .text = slice_from_buf(&error)});
+    if (!admit(request->once, &error)) {
+        done(ctx, &(struct router_reply){.code = ROUTER_INVALID, .text = slice_from_buf(&error)});
         buf_done(&error);
         return;
     }

@@ -344,10 +344,13 @@ void router_extend_plaintext_leases(struct router *router, struct router_plainte
         max_u64(router->plaintext_allowed_until_us, leases.allowed_until_us);
 }
 
-/* Before cluster version 8 placement grants nothing, and every router looks. */
-enum router_code router_check_plaintext_permit(const struct router *router,
-                                               const struct router_request *request,
-                                               struct buf *error) {
+/* The first map brings the first permit, and the version that decides what a record has. */
+enum router_code router_once_check_ready(const struct router *router,
+                                         const struct router_request *request, struct buf *error) {
+    if (router->cluster_version == CLUSTER_VERSION_UNKNOWN) {
+        buf_printf(error, "this router has not heard from placement yet; try again");
+        return ROUTER_UNAVAILABLE;
+    }
     const uint64_t until_us = router->plaintext_allowed_until_us;
     const bool is_plaintext_run = router->config.plaintext && request->user.len == 0;
     if (!is_plaintext_run || until_us == 0 || router->now_us < until_us) return ROUTER_OK;
@@ -477,12 +480,7 @@ static enum router_code admit(struct router *router, const struct router_request
     struct txn_command command = *request->command;
     if (!request->narrowed) command.reserved = true;
     if (router_once_check(request->once, &command, error) != STATUS_OK) return ROUTER_INVALID;
-    enum router_code code = router_check_feature(router, FEATURE_IDEMPOTENCY_KEYS, error);
-    if (code == ROUTER_INVALID) buf_printf(error, "; or use a request id");
-    if (code == ROUTER_OK && router_once_has_digest(request->once))
-        code = router_check_feature(router, FEATURE_FINGERPRINTS, error);
-    if (code == ROUTER_OK) code = router_check_plaintext_permit(router, request, error);
-    return code;
+    return router_once_check_ready(router, request, error);
 }
 
 void router_once_submit(struct router *router, const struct router_request *request,

@@ -26,11 +26,11 @@ struct router_plaintext_leases {
 
 /* May be called outside an entry point. */
 void router_extend_plaintext_leases(struct router *router, struct router_plaintext_leases leases);
-/* For a keyed write. UNAVAILABLE, with a sentence: it would be a plaintext run, and placement may
- * no longer reckon with those. */
-enum router_code router_check_plaintext_permit(const struct router *router,
-                                               const struct router_request *request,
-                                               struct buf *error) MUST_CHECK;
+/* For a keyed write. UNAVAILABLE, with a sentence: the router has no map yet, or it would be a
+ * plaintext run, and placement may no longer reckon with those. */
+enum router_code router_once_check_ready(const struct router *router,
+                                         const struct router_request *request,
+                                         struct buf *error) MUST_CHECK;
 /* Whether a run that was made in plaintext, and so under no name, may have left a record that has
  * not expired, or may still leave one. Only then does a user's run look for such a record. */
 bool router_may_have_plaintext_runs(const struct router *router);

@@ -1,12 +1,11 @@
-/* The record of an idempotency key is a reserved row (txn/reserved.h). Since cluster version 6.
+/* The record of an idempotency key is a reserved row (txn/reserved.h).
  *
  *   name   'k' ‖ 2 bytes of a checksum of the rest ‖ user (bytes) ‖ idempotency key
  *   value  format u8 (1) ‖ flags u8 (bit 0: plaintext, 1: fence, 2: attempt, 3: digest,
  *          4: operations) ‖ kind u8 ‖ steps u64 ‖ refusal u8 ‖ index varint ‖ number zigzag ‖
  *          request id (bytes) ‖ label (bytes) ‖ result (bytes) ‖ with bit 3: digest ‖
  *          with bit 4, since cluster version 11: operations u64, not 0
- *   digest SHA-256('f' ‖ fingerprint), or SHA-256('s' ‖ encoded steps). Since cluster version 7;
- *          released routers cannot read such a record, and ask for an upgrade.
+ *   digest SHA-256('f' ‖ fingerprint), or SHA-256('s' ‖ encoded steps).
  *
  * The checksum only spreads keys that count up. The name has all of the user and the key, so no two
  * share a row. The row's version is that of the write that it tells of. Threads: any. */

@@ -391,18 +391,12 @@ static bool is_sound(const struct router_request *request, struct buf *error) {
     return router_once_check_owner(once, error);
 }
 
-/* Before that version the scope must not be ignored: a repeat after the upgrade would be new. */
 static enum router_code admit(const struct router *router, const struct router_request *request,
                               struct buf *error) {
     ASSERT(request->once->kind == 0 && !request->once->explain); /* holds have refused the scope */
     if (!is_sound(request, error)) return ROUTER_INVALID;
-    const bool is_attempt = request->op == ROUTER_WRITE && txn_command_is_attempt(request->command);
-    enum router_code code = router_check_feature(
-        router, is_attempt ? FEATURE_SCOPED_TRANSACTIONS : FEATURE_SCOPED_KEYS, error);
-    if (code == ROUTER_INVALID) buf_printf(error, "; or leave the scope out");
-    if (code == ROUTER_OK && request->op == ROUTER_WRITE)
-        code = router_check_plaintext_permit(router, request, error);
-    return code;
+    return request->op == ROUTER_WRITE ? router_once_check_ready(router, request, error)
+                                       : ROUTER_OK;
 }
 
 void router_scoped_submit(struct router *router, const struct router_request *request,

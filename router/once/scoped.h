@@ -1,6 +1,5 @@
 /* Writes under an idempotency key that has a scope (docs/internals/transactions.md, "Scopes").
- * Since cluster version 8, and for attempts of transactions since 10. Threads: the router's, inside
- * an entry point.
+ * Threads: the router's, inside an entry point.
  *
  * Such a write is an ordinary one, whose anchor is the scope. Its request record there
  * (txn/request_record.h) is the key's record, so these two are formats:

@@ -227,19 +227,15 @@ static void ask(struct watch_piece *piece);
 /* A question keeps its place at the node even if its watch ends. Watches often end soon after their
  * start or an event, so only a piece that has been idle asks for a long wait. One that is amid a
  * scan is not idle: it takes part in no round, so only its deadline reveals a silent node. */
-static uint64_t next_wait_us(const struct watch_piece *piece,
-                             const struct range_watch_answer *answer) {
-    const struct router_watch *watch = piece->watch;
+static uint64_t next_wait_us(const struct range_watch_answer *answer) {
     bool idle = answer->event_count == 0 && answer->rows.len == 0 && answer->position.until == 0;
-    if (idle && watch->router->watching.closes) return ROUTER_WATCH_WAIT_US_MAX;
-    if (!idle || watch->ordered) return ROUTER_WATCH_WAIT_US_MIN;
-    return min_u64(2 * piece->wait_us, ROUTER_WATCH_WAIT_US_MAX);
+    return idle ? ROUTER_WATCH_WAIT_US_MAX : ROUTER_WATCH_WAIT_US_MIN;
 }
 
 static void on_answer(struct watch_piece *piece, const struct router_reply *reply) {
     const struct range_watch_answer *answer = reply->watch;
     struct router_watch *watch = piece->watch;
-    piece->wait_us = next_wait_us(piece, answer);
+    piece->wait_us = next_wait_us(answer);
     if (!slice_equal(reply->resume, slice_from_buf(&piece->end))) cut(piece, reply->resume);
     if (answer->broken && watch->events->broken && answer->position.after > piece->position.after) {
         watch->over = true;

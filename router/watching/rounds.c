@@ -58,7 +58,6 @@ struct round_call {
     struct router_watch *watch;
     struct router_call *call;
     uint64_t overdue_us;     /* its deadline without the slack */
-    bool issued;             /* it brings its timestamp */
     struct hearing *hearing; /* NULL: the node probes */
     struct share share;
     struct member members[];
@@ -72,9 +71,7 @@ static bool still_waits(const struct member *member) {
 /* ---- witnesses ---- */
 
 static bool brings_timestamp(const struct router_watch *watch, uint64_t least) {
-    const struct router *router = watch->router;
-    return least > 0 && least <= watch->rounds.issued &&
-           router->watching.bring_us <= router->now_us;
+    return least > 0 && least <= watch->rounds.issued;
 }
 
 /* NULL: the round needs probes. */
@@ -121,7 +118,6 @@ static void on_standings(const struct round_call *call, const struct range_close
 
 static void on_results(const struct round_call *call, const struct range_close_reply *reply) {
     struct router_watch *watch = call->watch;
-    watch->router->watching.closes = true;
     for (uint32_t i = 0; i < call->share.count; i++) {
         const struct member *member = &call->members[i];
         const struct range_close_result *result = &reply->results[i];
@@ -144,16 +140,9 @@ static void on_silence(const struct round_call *call) {
 static void answered(void *ctx, const struct router_reply *reply) {
     struct round_call *call = ctx;
     struct router_watch *watch = call->watch;
-    struct router *router = watch->router;
     list_remove(&call->link);
     if (reply->code == ROUTER_OK && !watch->over) on_results(call, reply->close);
     if (reply->code == ROUTER_TIMEOUT) on_silence(call);
-    if (reply->code == ROUTER_INVALID && call->issued) { /* the cluster's version is below 6 */
-        router->watching.bring_us = router->now_us + ROUTER_WATCH_BRING_RETRY_US;
-    } else if (reply->code == ROUTER_INVALID) { /* it is below 5 */
-        router->watching.closes = false;
-        router->watching.retry_us = router->now_us + ROUTER_WATCH_WAIT_US_MIN;
-    }
     hearing_release(watch, call->hearing);
     memory_free(call);
     if (list_empty(&watch->rounds.calls)) watch_wake_at(watch, 0);
@@ -204,8 +193,7 @@ static void send_close(struct router_watch *watch, const struct round *round, st
         close.witnessed_count = hearing->count;
         close.witnessed = hearing->range_ids;
     }
-    *call = (struct round_call){
-        .watch = watch, .issued = close.issued, .hearing = hearing, .share = share};
+    *call = (struct round_call){.watch = watch, .hearing = hearing, .share = share};
     /* Its answer may come behind a slow one to a question, or wait in the node's queue. */
     uint64_t slack_us = router_silence_grace_us(router, members[0].node_id);
     for (uint32_t i = 0; i < count; i++) {
@@ -290,9 +278,7 @@ static uint64_t next_wanted_us(const struct router_watch *watch) {
 }
 
 static uint64_t due_us(const struct router_watch *watch, bool wanted) {
-    uint64_t at_us =
-        wanted ? max_u64(next_wanted_us(watch), watch->rounds.shared_us) : watch->rounds.idle_us;
-    return at_us > watch->router->watching.retry_us ? at_us : watch->router->watching.retry_us;
+    return wanted ? max_u64(next_wanted_us(watch), watch->rounds.shared_us) : watch->rounds.idle_us;
 }
 
 /* Whether a wanted round may begin now; if not, shared_us says when. It waits only once, so that

@@ -25,7 +25,6 @@ static void collect_records(struct router_runtime *runtime, uint64_t now_us) {
         runtime->reads_records = false;
         router_record_gc_go_on(gc, now_us);
     }
-    if (range_store_has(runtime->store, FEATURE_RECORD_EXPIRY)) router_record_gc_set_finalized(gc);
     /* If there is no thread to be had, the next sweep tries again. */
     if (runtime->mapped && router_record_gc_due(gc, now_us))
         runtime->reads_records =

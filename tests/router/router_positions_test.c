@@ -1,5 +1,6 @@
 /* A watch in the router: where each piece goes on, when it asks, and what its owner hears. */
 #include "router/watch.h"
+#include "router/watching/watching.h"
 #include "tests/range/harness/router_wire.h"
 
 static struct owner {
@@ -55,8 +56,8 @@ static void begin(const char *bounds, uint64_t after) {
     for (; *bounds; bounds += 2)
         intervals[count++] =
             (struct router_interval){wire_bytes(bounds[0], 1), wire_bytes(bounds[1], 1)};
-    wire.router->watching.retry_us = UINT64_MAX;
     owner.watch = router_watch_new(wire.router, intervals, count, after, true, &events, NULL);
+    owner.watch->rounds.idle_us = owner.watch->rounds.shared_us = UINT64_MAX;
     turn();
 }
 

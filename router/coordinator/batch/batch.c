@@ -38,8 +38,7 @@ void coordinator_member_unbatch(struct coordinator_client *client,
 static bool takes_excerpt(const struct participant *participant, const struct txn_part *header) {
     const struct router_transaction *transaction = participant->transaction;
     return header->phase == TXN_RELEASE && participant->share_count > 0 &&
-           transaction->batch->outcomes.members > 0 &&
-           feature_is_on(FEATURE_LARGE_GROUPS, transaction->coordinator->router->cluster_version);
+           transaction->batch->outcomes.members > 0;
 }
 
 void coordinator_batch_fill(const struct participant *participant, struct txn_part *header) {

@@ -158,8 +158,7 @@ static void admit_again(struct coordinator_client *client) {
 }
 
 static void take_members(struct cut *cut, struct router_batch_queue *queue) {
-    uint32_t most =
-        (uint32_t)min_u64(queue->waiting, router_batch_queues_members_max(queue->queues));
+    uint32_t most = (uint32_t)min_u64(queue->waiting, TXN_GROUP_MEMBERS_MAX);
     cut->members = ARENA_NEW_ARRAY(&cut->transaction->arena, struct member, most);
     for (uint32_t left = queue->waiting; left > 0 && cut->member_count < most && !is_full(cut);
          left--) {
@@ -306,7 +305,7 @@ bool coordinator_batch_cut(struct router_transaction *transaction,
     }
     uint64_t room = min_u64(cut.member_count * TXN_PART_MEMBERS_MAX / cut.fullest,
                             ROUTER_BATCH_TIMESTAMPS_MAX / cut.range_count);
-    queue->room = (uint32_t)min_u64(room, router_batch_queues_members_max(queue->queues));
+    queue->room = (uint32_t)min_u64(room, TXN_GROUP_MEMBERS_MAX);
     queue->queues->members += cut.member_count;
     attach_members(&cut);
     make_participants(&cut);

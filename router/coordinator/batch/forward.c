@@ -92,11 +92,10 @@ static bool is_first_attempt(const struct coordinator_client *client) {
 static bool is_fit(const struct coordinator_client *client, const struct txn_command *command) {
     const struct router *router = client->call->router;
     const uint32_t nodes_min = router->config.forward_nodes_min;
-    return nodes_min > 0 && router->nodes.count >= nodes_min &&
-           router_has(router, FEATURE_GATHERED_WRITES) && is_first_attempt(client) &&
+    return nodes_min > 0 && router->nodes.count >= nodes_min && is_first_attempt(client) &&
            client->member.sequence == 0 && !client->call->holds_claims &&
            !router_admit_is_probe(client->call) &&
-           router_unbatched_cause_of(command, router->cluster_version) == ROUTER_UNBATCHED_NO_CAUSE;
+           router_unbatched_cause_of(command) == ROUTER_UNBATCHED_NO_CAUSE;
 }
 
 /* A write with less time could not be repeated if the proxy were silent. */

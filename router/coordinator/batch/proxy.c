@@ -244,8 +244,7 @@ bool router_coordinator_returns(struct router_call *call) {
 enum status router_coordinator_proxy_receive(struct router_coordinator *coordinator,
                                              struct router_peer *peer, struct slice frame) {
     struct router *router = coordinator->router;
-    struct source *source =
-        router_has(router, FEATURE_GATHERED_WRITES) ? source_for(coordinator, peer) : NULL;
+    struct source *source = source_for(coordinator, peer);
     if (!source) return router_proxy_decline(peer, frame);
     struct arena *arena = &router->reply_arena;
     struct decoder in = range_forward_open(frame);

@@ -40,12 +40,6 @@ static uint64_t timeout_end_us(const struct router_batch_queue *queue) {
            min_u64(2 * queue->queues->node_queue_us, bound_us(queue, DELAY_NODE_QUEUE));
 }
 
-uint32_t router_batch_queues_members_max(const struct router_batch_queues *queues) {
-    return feature_is_on(FEATURE_LARGE_GROUPS, queues->router->cluster_version)
-               ? TXN_GROUP_MEMBERS_MAX
-               : TXN_PART_MEMBERS_MAX;
-}
-
 /* Many writes go in a few batches that overlap, so that one is judged while another is synced.
  * Nodes that have a queue gain more from fewer batches. */
 static uint32_t full_batch(const struct router_batch_queue *queue) {
@@ -101,9 +95,8 @@ void router_batch_queues_done(struct router_batch_queues *queues) {
     buf_done(&queues->name);
 }
 
-static bool admits(const struct router_batch_queues *queues, const struct txn_command *command) {
-    return router_unbatched_cause_of(command, queues->router->cluster_version) ==
-           ROUTER_UNBATCHED_NO_CAUSE;
+static bool admits(const struct txn_command *command) {
+    return router_unbatched_cause_of(command) == ROUTER_UNBATCHED_NO_CAUSE;
 }
 
 bool router_batch_queues_may_take(const struct router_batch_queues *queues,
@@ -113,7 +106,7 @@ bool router_batch_queues_may_take(const struct router_batch_queues *queues,
         return false;
     if (command->guard_count == 0) return true;
     for (uint32_t i = 0; i < command->op_count; i++)
-        if (!txn_key_is_reserved(command->ops[i].key)) return admits(queues, command);
+        if (!txn_key_is_reserved(command->ops[i].key)) return admits(command);
     return false;
 }
 
@@ -286,8 +279,7 @@ enum router_unbatched_cause router_batch_queue_enter(struct router_batch_queues 
                                                      const struct router_call *call,
                                                      const struct txn_command *command) {
     ASSERT(!place->queue);
-    enum router_unbatched_cause cause =
-        router_unbatched_cause_of(command, queues->router->cluster_version);
+    enum router_unbatched_cause cause = router_unbatched_cause_of(command);
     if (cause != ROUTER_UNBATCHED_NO_CAUSE) return cause;
     if (queues->router->now_us < queues->closed_until_us) return ROUTER_UNBATCHED_TROUBLE;
     const bool is_attempt = txn_command_is_attempt(command);
@@ -322,7 +314,7 @@ bool router_batch_queue_enter_sequence(struct router_batch_queues *queues,
                                        struct router_batch_queue_place *place,
                                        const struct router_call *call,
                                        const struct txn_command *command, uint64_t sequence) {
-    if (!admits(queues, command) || queues->router->now_us < queues->closed_until_us) return false;
+    if (!admits(command) || queues->router->now_us < queues->closed_until_us) return false;
     router_batch_queue_join(queue_for(queues, call, sequence, SLICE_EMPTY), place);
     return true;
 }
@@ -355,7 +347,7 @@ struct router_batch_queue *router_batch_queues_find_flushing(struct router_batch
         call->deadline.node.key < router->now_us + DELAY_HOT_KEY_JOIN_US)
         return NULL;
     const struct txn_command *command = router_write_command(call);
-    if (txn_command_is_attempt(command) || !admits(queues, command)) return NULL;
+    if (txn_command_is_attempt(command) || !admits(command)) return NULL;
     struct router_batch_queue *queue = find_queue(queues, call, choose_key(queues, call, command));
     if (!queue) return NULL;
     if (queue->key.len > 0) return keeps_key_locked(queue, call) ? queue : NULL;

@@ -20,7 +20,7 @@ struct router_batch_queues {
     const struct coordinator_wait_queues *turns; /* of unbatched writes (wait/keys.c) */
     struct bytesmap by_name;
     struct list_node due;        /* queues whose next batch begins at the next flush */
-    uint64_t closed_until_us;    /* a range has shown that it knows no batches */
+    uint64_t closed_until_us;    /* a range has refused a batch as invalid */
     uint64_t contended_until_us; /* the latest of any queue */
     uint64_t node_queue_us;      /* that prewrites have lately spent in a node's queue */
     uint32_t waiting;            /* in all queues */
@@ -67,8 +67,6 @@ struct router_batch_queue_place {
 void router_batch_queues_init(struct router_batch_queues *queues, struct router *router,
                               const struct coordinator_wait_queues *turns);
 void router_batch_queues_done(struct router_batch_queues *queues); /* no write is left */
-uint32_t
-router_batch_queues_members_max(const struct router_batch_queues *queues); /* of one batch */
 /* Whether a member's operation makes its batch wait for the key. A put of an absent key does not.
  */
 bool router_batch_queue_takes_turns(const struct txn_command *command, const struct txn_op *op);

@@ -19,19 +19,16 @@ static bool guards_own_key(const struct txn_command *command) {
     return false;
 }
 
-static bool admits_attempt(const struct txn_command *command, uint32_t cluster_version) {
-    return feature_is_on(FEATURE_GROUPED_ATTEMPTS, cluster_version) && command->op_count > 0 &&
-           txn_member_fit_of(command, false) == TXN_MEMBER_FITS &&
+static bool admits_attempt(const struct txn_command *command) {
+    return command->op_count > 0 && txn_member_fit_of(command, false) == TXN_MEMBER_FITS &&
            !txn_command_passes_fences(command) &&
            !txn_ops_lacking_consent(command->ops, command->op_count);
 }
 
-enum router_unbatched_cause router_unbatched_cause_of(const struct txn_command *command,
-                                                      uint32_t cluster_version) {
+enum router_unbatched_cause router_unbatched_cause_of(const struct txn_command *command) {
     if (txn_command_is_attempt(command))
-        return admits_attempt(command, cluster_version) ? ROUTER_UNBATCHED_NO_CAUSE
-                                                        : ROUTER_UNBATCHED_TRANSACTION;
-    switch (txn_member_fit_of(command, !feature_is_on(FEATURE_LARGE_MEMBERS, cluster_version))) {
+        return admits_attempt(command) ? ROUTER_UNBATCHED_NO_CAUSE : ROUTER_UNBATCHED_TRANSACTION;
+    switch (txn_member_fit_of(command, false)) {
     case TXN_MEMBER_TOO_MANY_STEPS:
         return ROUTER_UNBATCHED_STEPS;
     case TXN_MEMBER_TOO_MANY_BYTES:
@@ -45,11 +42,6 @@ enum router_unbatched_cause router_unbatched_cause_of(const struct txn_command *
     }
     if (command->op_count == 0 || guards_own_key(command) || txn_guards_are_of_attempts(command))
         return ROUTER_UNBATCHED_GUARD;
-    if (!feature_is_on(FEATURE_GUARDED_GROUPS, cluster_version) &&
-        txn_command_names_reserved(command))
-        return ROUTER_UNBATCHED_OPERATION;
-    if (!feature_is_on(FEATURE_EXPIRING_KEYS, cluster_version) && txn_command_uses_meta(command))
-        return ROUTER_UNBATCHED_OPERATION;
     /* The safeguards would refuse its whole batch. */
     if (txn_ops_lacking_consent(command->ops, command->op_count)) return ROUTER_UNBATCHED_OPERATION;
     return ROUTER_UNBATCHED_NO_CAUSE;

@@ -20,9 +20,8 @@ enum router_unbatched_cause {
     ROUTER_UNBATCHED_TROUBLE,
 };
 
-/* What keeps such a write out of every batch of that cluster; NO_CAUSE: nothing does. */
-enum router_unbatched_cause router_unbatched_cause_of(const struct txn_command *command,
-                                                      uint32_t cluster_version);
+/* What keeps such a write out of every batch; NO_CAUSE: nothing does. */
+enum router_unbatched_cause router_unbatched_cause_of(const struct txn_command *command);
 void router_unbatched_count(enum router_unbatched_cause cause);
 
 #endif

@@ -12,8 +12,6 @@
 /* An unanswered round is followed after this, unless so many commands are unanswered. */
 #define OVERLAP_US (TXN_LOCK_TTL_MS * 1000U * 3 / 5)
 #define OVERLAP_COMMANDS_MAX 8U
-/* Before cluster version 5 each transaction needs a command. A batch is tried again after this. */
-#define SINGLY_US 60000000u
 
 /* Of one range. It lives while it has transactions, or a round is under way. */
 struct router_heartbeat {
@@ -22,7 +20,6 @@ struct router_heartbeat {
     struct router_alarm alarm; /* when the next round is due */
     struct list_node transactions;
     uint32_t open; /* commands that are not answered */
-    bool batched;  /* the round has a batch */
 };
 
 static struct router_transaction *transaction_of(struct list_node *link) {
@@ -42,13 +39,10 @@ static void close_one(struct router_heartbeat *heartbeat, uint64_t next_us) {
     free_if_unused(heartbeat);
 }
 
-/* After any other failure, all there is to do is to send the next round. */
+/* After a failure, all there is to do is to send the next round. */
 static void on_answer(void *ctx, const struct router_reply *reply) {
     struct router_heartbeat *heartbeat = ctx;
-    uint64_t now_us = heartbeat->coordinator->router->now_us;
-    bool refused = heartbeat->batched && reply->code == ROUTER_INVALID;
-    if (refused) heartbeat->coordinator->beats_singly_until_us = now_us + SINGLY_US;
-    close_one(heartbeat, now_us + (refused ? 0 : ROUTER_HEARTBEAT_US));
+    close_one(heartbeat, heartbeat->coordinator->router->now_us + ROUTER_HEARTBEAT_US);
 }
 
 /* `beats` has each transaction as `others` does. The first of them is named by the header. */
@@ -64,22 +58,17 @@ static void send_beats(struct router_heartbeat *heartbeat, struct slice beats, u
     const struct txn_command command = {.part = &header};
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
     heartbeat->open++;
-    heartbeat->batched |= count > 1;
     router_call_start(heartbeat->coordinator->router, &request, CALL_URGENT_STEP, 0, on_answer,
                       heartbeat);
 }
 
 /* From a copy, because a command may be answered at once, and transactions may end with that. */
 static void send_round(struct router_heartbeat *heartbeat, struct slice beats) {
-    const struct router_coordinator *coordinator = heartbeat->coordinator;
-    bool singly = coordinator->router->now_us < coordinator->beats_singly_until_us;
-    uint32_t count_max = singly ? 1 : TXN_HEARTBEATS_MAX;
     struct decoder in = decoder_make(beats);
-    heartbeat->batched = false;
     while (decoder_left(&in) > 0) {
         size_t left = decoder_left(&in);
         uint32_t count = 0;
-        for (; count < count_max && decoder_left(&in) > 0; count++)
+        for (; count < TXN_HEARTBEATS_MAX && decoder_left(&in) > 0; count++)
             (void)decode_bytes(&in); /* only where it ends counts here */
         send_beats(heartbeat, slice_make(beats.data + beats.len - left, left - decoder_left(&in)),
                    count);

@@ -115,11 +115,10 @@ static void push(struct router_transaction *transaction, enum coordinator_state 
                       on_pushed, transaction);
 }
 
-/* INVALID: the cluster knows no heartbeats yet, and the anchor is checked like any participant. */
 static void on_pushed(void *ctx, const struct router_reply *reply) {
     struct router_transaction *transaction = ctx;
     bool answered = reply->code == ROUTER_OK;
-    if (answered ? reply->outcome->result != TXN_ALIVE : reply->code == ROUTER_INVALID) {
+    if (answered && reply->outcome->result != TXN_ALIVE) {
         metric_add(&metric_router_transactions_recovered_total, 1);
         coordinator_on_checked(transaction->participants, reply);
         coordinator_decide(transaction);

@@ -26,8 +26,6 @@
 /* A batch's part hears of one lock for update at a time. After so many, its members commit
  * unbatched. */
 #define WITHDRAWALS_MAX 8U
-/* After a node has refused an `unmarked` step, none is sent for so long. */
-#define MARKS_US 60000000u
 /* Enough for a transaction of two participants; thousands may be open. */
 #define ARENA_BLOCK_BYTES 4096u
 
@@ -91,11 +89,9 @@ static uint64_t deadline_of(const struct participant *participant, enum txn_phas
 
 static bool needs_no_mark(const struct participant *participant, const struct txn_part *header) {
     const struct router_transaction *transaction = participant->transaction;
-    const struct router_coordinator *coordinator = transaction->coordinator;
     bool ends_part =
         header->phase == TXN_FORGET || (header->phase == TXN_RELEASE && !header->early);
-    return ends_part && participant->sent_once && transaction->commit_ts > 0 &&
-           coordinator->router->now_us >= coordinator->leaves_marks_until_us;
+    return ends_part && participant->sent_once && transaction->commit_ts > 0;
 }
 
 /* `header` and `command` have what the phase has of its own. */
@@ -109,7 +105,7 @@ static void ask(struct participant *participant, enum txn_phase phase, struct tx
     header->age = transaction->age;
     header->anchor = transaction->anchor;
     header->key = participant->key;
-    header->unmarked = participant->unmarked = needs_no_mark(participant, header);
+    header->unmarked = needs_no_mark(participant, header);
     if (transaction->batch) coordinator_batch_fill(participant, header);
     command->part = header;
     if (phase == TXN_PREWRITE) request.user = transaction->user;
@@ -648,18 +644,8 @@ static void pass_over_anchor(struct participant *participant, struct slice detai
         participant->first = SLICE_EMPTY;
 }
 
-/* The cluster's version knows no early steps. */
-static void finish_plainly(struct router_transaction *transaction) {
-    struct router_coordinator *coordinator = transaction->coordinator;
-    uint64_t from_us = coordinator->router->now_us + ROUTER_HAND_OVER_PAUSE_US;
-    if (coordinator->hands_over_from_us < from_us) coordinator->hands_over_from_us = from_us;
-    transaction->hands_over = false;
-    ask_to_finish(transaction, false);
-}
-
 static void on_finished(struct participant *participant, const struct router_reply *reply) {
     struct router_transaction *transaction = participant->transaction;
-    if (reply->code == ROUTER_INVALID && transaction->hands_over) finish_plainly(transaction);
     if (reply->code != ROUTER_OK) return;
     const struct txn_outcome *outcome = reply->outcome;
     struct txn_lock lock;
@@ -704,16 +690,6 @@ static void on_released(struct participant *participant, const struct router_rep
     }
 }
 
-/* A node of release 0.2.0 or before cannot read an `unmarked` step. */
-static void ask_again_with_mark(struct participant *participant) {
-    struct router_coordinator *coordinator = participant->transaction->coordinator;
-    coordinator->leaves_marks_until_us = coordinator->router->now_us + MARKS_US;
-    if (participant->phase == TXN_RELEASE)
-        release_from(participant, participant->first);
-    else
-        ask_plainly(participant, TXN_FORGET);
-}
-
 static void on_answer(void *ctx, const struct router_reply *reply) {
     struct participant *participant = ctx;
     struct router_transaction *transaction = participant->transaction;
@@ -727,8 +703,6 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
     if (reply->code == ROUTER_OK) participant->unanswered_us = 0;
     if (!transaction->coordinator->router->closing) {
         enum txn_phase phase = participant->phase;
-        if (participant->unmarked && reply->code == ROUTER_INVALID)
-            ask_again_with_mark(participant);
         if (phase == TXN_PREWRITE) on_prewritten(participant, reply);
         if (phase == TXN_CHECK) coordinator_on_checked(participant, reply);
         if (phase == TXN_FINISH) on_finished(participant, reply);

@@ -1,9 +1,6 @@
 /* Writes that have met the lock of a transaction (wait.h). Their queue waits at the key's leader in
  * their place, outside the log and in nobody's way. Each time that the leader sends it back, it has
- * the holder recovered, unless that is alive. From the first time on, the lock *lasts*.
- *
- * Before cluster version 9 there are no such queues, and the writes try again after their
- * pauses. */
+ * the holder recovered, unless that is alive. From the first time on, the lock *lasts*. */
 #include "base/numbers.h"
 #include "range/limits.h"
 #include "router/coordinator/internal.h"
@@ -154,10 +151,6 @@ static struct lock_queue *queue_new(struct router_coordinator *coordinator,
 
 /* ---- writes ---- */
 
-static bool has_queues(const struct coordinator_client *client) {
-    return feature_is_on(FEATURE_LONG_WAITS, client->call->router->cluster_version);
-}
-
 /* A write of several ranges needs all of them free at once, and fences might take them in turns for
  * ever. So in the end it gets a high priority, which passes them. It takes no batch along. */
 static void count_fence(struct coordinator_client *client, const struct txn_lock *fence) {
@@ -172,7 +165,7 @@ static void count_fence(struct coordinator_client *client, const struct txn_lock
 
 void coordinator_lock_join(struct coordinator_client *client, const struct txn_lock *lock) {
     if (txn_id_is_fence(&lock->id)) count_fence(client, lock);
-    if (!has_queues(client) || client->wait.for_lock.queue) return;
+    if (client->wait.for_lock.queue) return;
     struct lock_queue *known = find_queue(client->coordinator, lock);
     struct lock_queue *waiting = known ? known : queue_new(client->coordinator, lock);
     coordinator_note_holder(client->call, lock);
@@ -193,7 +186,7 @@ bool coordinator_lock_has_outlasted(const struct coordinator_client *client,
                                     const struct txn_lock *lock, struct wait_stay *stay,
                                     bool is_prewrite) {
     const uint64_t now_us = client->call->router->now_us;
-    if (!has_queues(client) || client->large.cut_count > 0) return false;
+    if (client->large.cut_count > 0) return false;
     if (!txn_id_equal(&stay->holder, &lock->id)) *stay = (struct wait_stay){lock->id, now_us};
     const struct lock_queue *known = find_queue(client->coordinator, lock);
     if (known) stay->since_us = min_u64(stay->since_us, known->met_us);

@@ -150,8 +150,7 @@ void wait_queue_describe(const struct wait_queue *queue, struct arena *arena,
     ASSERT_CMP(queue->blocked_count, >, 0);
     const struct router_call *first = wait_place_of(queue->blocked.next)->client->call;
     claim->client = range_client_name_encode(account_caller(first->admittance.account), arena);
-    if (feature_is_on(FEATURE_LONG_WAITS, first->router->cluster_version))
-        claim->sleepers = queue->blocked_count;
+    claim->sleepers = queue->blocked_count;
 }
 
 void coordinator_wait_queues_done(struct coordinator_wait_queues *queues) {

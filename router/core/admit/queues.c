@@ -37,17 +37,10 @@ void router_queue_review_soon(struct router_queue *queue) {
 void router_queue_tell(struct router_queue *queue, struct buf *frame) {
     struct router *router = queue->router;
     struct range_signal signal;
-    if (!router_has(router, FEATURE_LOAD_SIGNALS) ||
-        !admission_tell(&queue->admission, router->now_us, &signal))
-        return;
-    struct range_request request = {.call_id = range_signal_pack(signal),
-                                    .kind = RANGE_GET,
-                                    .range_id = RANGE_SIGNAL_RANGE_ID,
-                                    .read_mode = RANGE_READ_STALE};
-    if (router_has(router, FEATURE_SIGNAL_REQUESTS))
-        request = (struct range_request){.call_id = router->next_attempt_id++,
-                                         .kind = RANGE_SIGNAL,
-                                         .signal = range_signal_pack(signal)};
+    if (!admission_tell(&queue->admission, router->now_us, &signal)) return;
+    const struct range_request request = {.call_id = router->next_attempt_id++,
+                                          .kind = RANGE_SIGNAL,
+                                          .signal = range_signal_pack(signal)};
     range_request_encode(frame, &request);
 }
 

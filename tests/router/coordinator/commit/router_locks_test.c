@@ -286,7 +286,6 @@ Test(router_locks, passes_stop_reading_marks_once_no_old_record_is_among_them) {
                   "A", MOMENT_US);
     struct router_record_gc *gc =
         router_record_gc_new(fake.router, fake.engine, TXN_REQUEST_WINDOW_MS);
-    router_record_gc_set_finalized(gc);
     cr_assert_eq(collect(gc, check, 2), TXN_COMMITTED);
     fake.next_ts += DAY_TS;
     cr_assert_eq(collect(gc, check, 2), TXN_ENDED);
