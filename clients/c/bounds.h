@@ -16,8 +16,8 @@ struct library_bounds {
     bool has_failed;    /* a question has, so no more are asked */
 };
 
-/* Asks about those keys from `least` to `greatest` that are new to it. An older cluster, or a user
- * who may not scan them, gets no bounds. `timeout_us` is that of a write. */
+/* Asks about those keys from `least` to `greatest` that are new to it. A user who may not scan
+ * them gets no bounds. `timeout_us` is that of a write. */
 void library_bounds_learn(struct library_bounds *bounds, struct library_question_caller *caller,
                           struct slice least, struct slice greatest, uint64_t timeout_us);
 /* The number of bounds up to the key. It is the same for the keys of one range. */

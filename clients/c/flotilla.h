@@ -239,7 +239,7 @@ enum flotilla_code flotilla_scan(struct flotilla *db, const struct flotilla_inte
                                  const struct flotilla_read_options *options, flotilla_row_fn *each,
                                  void *ctx);
 
-/* ---- questions about a span: they need cluster version 10 ---- */
+/* ---- questions about a span ---- */
 
 /* The exact number of keys as of the version `at`; 0: now, which the report names. The keys are not
  * sent. `timeout_ms` applies to each of its requests; 0: 10 s. */
@@ -281,7 +281,7 @@ struct flotilla_write_options {
     struct flotilla_bytes request_id;
     /* Up to 256 bytes, in place of the request id. A repeat changes nothing, and gets the first
      * outcome. One with other operations is REFUSED as a MISMATCH. Only a repeat settles UNKNOWN.
-     * It needs cluster version 6, and flotilla_write_with_lease takes none. */
+     * flotilla_write_with_lease takes none. */
     struct flotilla_bytes idempotency_key;
     struct flotilla_bytes
         result; /* up to 1,024 bytes, stored under that key if the write is done */
@@ -291,7 +291,7 @@ struct flotilla_write_options {
     uint64_t same_steps; /* if true, a repeat must have the same guards and operations */
     /* With that key: the key of one of the operations, such as the payer's account. The outcome is
      * kept there, which is faster. Under another scope, or none, the idempotency key is new. Not
-     * with a result or a hold. It needs cluster version 8. */
+     * with a result or a hold. */
     struct flotilla_bytes scope;
     /* If true, it may change a ledger's rows despite the cluster's safeguards. That does not cover
      * the steps of a hold. */
@@ -396,7 +396,7 @@ void flotilla_command_put(struct flotilla_command *command, struct flotilla_byte
 void flotilla_command_insert(struct flotilla_command *command, struct flotilla_bytes key,
                              struct flotilla_bytes value);
 /* The same for a key that is deleted `ttl_ms` after the write, at least 1,000, unless it is written
- * again. They need cluster version 10. */
+ * again. */
 void flotilla_command_put_with_ttl(struct flotilla_command *command, struct flotilla_bytes key,
                                    struct flotilla_bytes value, uint64_t ttl_ms);
 void flotilla_command_insert_with_ttl(struct flotilla_command *command, struct flotilla_bytes key,
@@ -409,13 +409,13 @@ void flotilla_command_add(struct flotilla_command *command, struct flotilla_byte
 void flotilla_command_add_escrow(struct flotilla_command *command, struct flotilla_bytes key,
                                  int64_t delta, const struct flotilla_bounds *bounds);
 /* They keep the greater or the smaller of the key's number and this one, which an absent key takes.
- * REFUSED if the value is no number. They need cluster version 7. */
+ * REFUSED if the value is no number. */
 void flotilla_command_max(struct flotilla_command *command, struct flotilla_bytes key,
                           int64_t number);
 void flotilla_command_min(struct flotilla_command *command, struct flotilla_bytes key,
                           int64_t number);
 
-/* ---- journals (docs/journals.md), since cluster version 7. Amounts are decimal text as the store
+/* ---- journals (docs/journals.md). Amounts are decimal text as the store
  * writes it: "-17", without blanks, "+" or leading zeros. ---- */
 
 struct flotilla_add_options {
@@ -427,7 +427,7 @@ struct flotilla_add_options {
     bool must_exist;               /* an absent key is REFUSED as MISSING */
     struct flotilla_bytes note;    /* of that entry, up to 1,024 bytes; it implies `journal` */
     /* If true, a hold drops this add's give-back if the key has been deleted, and ends all the
-     * same. It has no effect outside a reservation, and needs cluster version 8. */
+     * same. It has no effect outside a reservation. */
     uint64_t give_back_if_exists;
 };
 
@@ -491,7 +491,7 @@ enum flotilla_code flotilla_statement(struct flotilla *db, struct flotilla_bytes
 enum flotilla_code flotilla_balance(struct flotilla *db, struct flotilla_bytes key, uint64_t at,
                                     uint32_t timeout_ms, struct flotilla_balance *ret_balance);
 
-/* ---- accounts and transfers, since cluster version 8. docs/ledgers.md has their rules. ----
+/* ---- accounts and transfers. docs/ledgers.md has their rules. ----
  *
  * Amounts are decimal text in the currency's smallest unit: "-1050" is a debit of 10.50 EUR. A call
  * is repeated until it is answered or its time is over. After UNKNOWN, repeat it with the same id.
@@ -995,8 +995,6 @@ enum flotilla_code flotilla_hold_confirm(struct flotilla *db, int64_t hold,
 /* Undoes the adds now. If one of them is refused the hold stays, and this can be called again. */
 enum flotilla_code flotilla_hold_release(struct flotilla *db, int64_t hold, uint32_t timeout_ms);
 
-/* The next four need cluster version 6. */
-
 /* As flotilla_hold_reserve. The operations of `steps`, which has no guards, are done only by the
  * confirmation. If one of them is refused then, the report has its key and the hold stays open. */
 enum flotilla_code flotilla_hold_reserve_with_steps(struct flotilla *db, uint64_t ttl_ms,
@@ -1035,8 +1033,6 @@ struct flotilla_hold_info {
 /* What became of a hold. An end is on record for 24 hours; the state UNKNOWN is OK too. */
 enum flotilla_code flotilla_hold_get(struct flotilla *db, int64_t hold, uint32_t timeout_ms,
                                      struct flotilla_hold_info *ret_info);
-
-/* The next two need cluster version 7. */
 
 struct flotilla_hold_options {
     size_t size;
@@ -1124,8 +1120,7 @@ struct flotilla_txn_options {
     uint64_t same_steps;
     uint64_t may_damage_ledgers; /* as for a write */
     /* With an idempotency key: one of the keys that it writes. The outcome is kept there, which is
-     * faster. Under another scope, or none, the idempotency key is new. Not with a result. It needs
-     * cluster version 10. */
+     * faster. Under another scope, or none, the idempotency key is new. Not with a result. */
     struct flotilla_bytes scope;
 };
 

@@ -21,7 +21,6 @@ static uint64_t wait_us(const struct library_lease_call *call) {
 
 struct waiter {
     struct library_lease_caller *caller;
-    const struct library_lease_call *call;
     bool ended;
     enum router_code code;
 };
@@ -36,8 +35,7 @@ static bool judge(void *ctx, const struct rpc_unary_outcome *outcome) {
         caller->answer = kv_lease_unpack(&caller->arena, outcome->response, &caller->text);
         return caller->answer != NULL;
     }
-    const bool may_be_in_line = waiter->call->lock && (waiter->call->resumes || outcome->in_doubt);
-    return outcome->is_final && !(outcome->is_too_old && may_be_in_line);
+    return outcome->is_final;
 }
 
 static enum router_code code_of(const struct rpc_unary_outcome *outcome) {
@@ -54,7 +52,6 @@ static void on_done(void *ctx, const struct rpc_unary_outcome *outcome) {
     waiter->code = code_of(outcome);
     if (outcome->status.code != RPC_OK) buf_assign(&caller->text, outcome->status.text);
     caller->in_doubt = outcome->in_doubt;
-    caller->is_too_old = outcome->is_too_old;
     caller->met_standby = outcome->status.reason == REASON_STANDBY;
     caller->was_ended = outcome->status.reason == REASON_ENDED;
 }
@@ -75,7 +72,7 @@ static void pack(struct arena *arena, const struct library_lease_call *call,
 
 static enum router_code call_routers(struct library_lease_caller *caller,
                                      const struct library_lease_call *call) {
-    struct waiter waiter = {caller, call};
+    struct waiter waiter = {caller};
     struct rpc_unary_call unary = {.timeout_us = call->timeout_us,
                                    .writes = writes(call),
                                    .is_urgent = true,
@@ -193,10 +190,6 @@ static void lock_itself(struct attempt *attempt, const struct lease_lock_request
     struct library_lease_caller *caller = attempt->caller;
     struct router *router = library_route_router(library_client_route(caller->client));
     buf_clear(&caller->text);
-    attempt->code = router_check_feature(router, FEATURE_LOCK_LINES, &caller->text);
-    caller->is_too_old = attempt->code == ROUTER_INVALID;
-    if (attempt->code != ROUTER_OK) return;
-    attempt->code = ROUTER_UNAVAILABLE;
     const struct lease_env env = {router, caller->client, now_us, draw};
     struct own_lock own = {.attempt = attempt, .timer.fire = on_lock_timer};
     own.lock = lease_lock_new(&env, request, &events, &own);
@@ -238,7 +231,7 @@ static enum router_code call_itself(struct library_lease_caller *caller,
 enum router_code library_lease_call(struct library_lease_caller *caller,
                                     const struct library_lease_call *call) {
     struct library_route *route = library_client_route(caller->client);
-    caller->in_doubt = caller->is_too_old = caller->met_standby = caller->was_ended = false;
+    caller->in_doubt = caller->met_standby = caller->was_ended = false;
     buf_assign(&caller->text, SLICE_LITERAL("interrupted"));
     if (!call->despite_interruption && library_client_interrupted(caller->client))
         return ROUTER_UNAVAILABLE;

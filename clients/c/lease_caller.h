@@ -20,7 +20,6 @@ struct library_lease_caller {
     const struct kv_lease_answer *answer; /* if it was OK */
     struct buf text;                      /* if not: why */
     bool in_doubt;                        /* an attempt without an answer may have been done */
-    bool is_too_old;                      /* INVALID: the server or the cluster lacks the call */
     bool met_standby;                     /* INVALID: for REASON_STANDBY */
     bool was_ended;                       /* INVALID: for REASON_ENDED */
     /* ---- its own ---- */
@@ -35,7 +34,6 @@ struct library_lease_call {
     /* In place of `request`. Its wait comes on top of the time, and only the first attempt waits.
      */
     const struct lease_lock_request *lock;
-    bool resumes; /* that waiter may be in line, so a server that is too old is passed over */
 };
 
 /* OK, INVALID, DENIED or UNAVAILABLE. */

@@ -1,4 +1,4 @@
-/* flotilla_lock. It waits in the server's line, or races for the key where there is none. */
+/* flotilla_lock. It waits in the server's line. */
 #include "base/numbers.h"
 #include "clients/c/internal.h"
 #include "clients/c/lock_caller.h"
@@ -26,54 +26,6 @@ static bool is_held(const struct flotilla *db) {
     return db->reports.last.refusal == FLOTILLA_REFUSAL_GUARD;
 }
 
-/* ---- without a line ---- */
-
-static bool stop_at_deletion(void *ctx, const struct flotilla_event *event) {
-    return !event->deleted;
-}
-
-/* OK: the key is absent, or it is time to look again. */
-static enum flotilla_code await_release(struct flotilla *db, struct flotilla_bytes key,
-                                        uint32_t wait_ms) {
-    const struct flotilla_read_options now = {.size = sizeof(now), .at = FLOTILLA_AT_NOW};
-    struct flotilla_row row;
-    enum flotilla_code code = flotilla_get(db, key, &now, &row);
-    if (code != FLOTILLA_OK || !row.found) return code;
-    struct buf end = buf_from_slice(library_slice(key));
-    buf_append_byte(&end, 0);
-    const struct flotilla_interval interval = {key, library_bytes(slice_from_buf(&end))};
-    const struct flotilla_watch_options options = {.size = sizeof(options),
-                                                   .timeout_ms = wait_ms,
-                                                   .after = db->reports.last.version,
-                                                   .unordered = true};
-    code = flotilla_watch(db, &interval, &options, stop_at_deletion, NULL);
-    buf_done(&end);
-    return code == FLOTILLA_DEADLINE || code == FLOTILLA_COMPACTED ? FLOTILLA_OK : code;
-}
-
-static enum flotilla_code try_for_key(struct flotilla *db, const struct library_lock *lock) {
-    struct flotilla_command *command = flotilla_command_new();
-    flotilla_command_if_absent(command, library_bytes(lock->key));
-    flotilla_command_put(command, library_bytes(lock->key), library_bytes(lock->value));
-    enum flotilla_code code = flotilla_write_with_lease(db, lock->lease, command, NULL);
-    flotilla_command_free(command);
-    return code;
-}
-
-static enum flotilla_code race(struct flotilla *db, struct wait *wait) {
-    for (;;) {
-        enum flotilla_code code = try_for_key(db, &wait->lock);
-        if (!is_held(db) || left_us(db, wait->until_us) == 0) return code;
-        uint64_t wait_ms = left_us(db, min_u64(wait->until_us, wait->renew_us)) / 1000 + 1;
-        code = await_release(db, library_bytes(wait->lock.key),
-                             (uint32_t)min_u64(wait_ms, UINT32_MAX));
-        if (code == FLOTILLA_OK) code = renew_if_due(db, wait);
-        if (code != FLOTILLA_OK) return code;
-    }
-}
-
-/* ---- in line ---- */
-
 static enum flotilla_code stand_in_line(struct flotilla *db, struct wait *wait,
                                         const struct txn_command *command) {
     for (;;) {
@@ -83,7 +35,6 @@ static enum flotilla_code stand_in_line(struct flotilla *db, struct wait *wait,
             min_u64(left_us(db, wait->until_us), max_u64(left_us(db, wait->renew_us), 1));
         enum router_code round =
             library_lock_round(&db->leases, &wait->lock, wait_us, library_timeout_us(0));
-        if (wait->lock.lacks_line) return race(db, wait);
         if (round != ROUTER_OK) {
             code = library_report_text(db, library_code(round), slice_from_buf(&db->leases.text));
             library_report_ending(db, db->leases.was_ended ? REASON_ENDED : REASON_NONE);

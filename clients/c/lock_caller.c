@@ -15,11 +15,9 @@ enum router_code library_lock_round(struct library_lease_caller *caller, struct 
         .waiter = slice_make(&lock->waiter, sizeof(lock->waiter)),
         .wait_ms = (uint32_t)min_u64((wait_us + 999) / 1000, LEASE_LOCK_ROUND_MS),
         .keeps_place = wait_us > 0};
-    const struct library_lease_call call = {
-        .timeout_us = timeout_us, .lock = &request, .resumes = lock->is_in_line || lock->in_doubt};
+    const struct library_lease_call call = {.timeout_us = timeout_us, .lock = &request};
     enum router_code code = library_lease_call(caller, &call);
     lock->in_doubt |= caller->in_doubt;
-    lock->lacks_line = code == ROUTER_INVALID && caller->is_too_old;
     if (code == ROUTER_OK)
         lock->is_in_line = request.keeps_place && caller->answer->result == LEASE_REFUSED;
     return code;

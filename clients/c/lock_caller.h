@@ -11,8 +11,7 @@ struct library_lock {
     struct slice key, value;
     /* ---- after a round ---- */
     bool is_in_line;
-    bool in_doubt;   /* an attempt without an answer may still enter the line or take the key */
-    bool lacks_line; /* the server or the cluster is too old, and nothing was done */
+    bool in_doubt; /* an attempt without an answer may still enter the line or take the key */
     /* ---- its own ---- */
     uint64_t waiter;
 };

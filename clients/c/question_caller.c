@@ -125,11 +125,6 @@ static void on_page(void *ctx, const struct router_reply *reply) {
 
 static void ask_own_router(struct asking *asking, const struct router *router) {
     const struct kv_question *question = &asking->question;
-    struct buf why = {0};
-    const enum router_code code = router_check_feature(router, FEATURE_SPAN_QUESTIONS, &why);
-    if (code != ROUTER_OK) fail(asking, code, slice_from_buf(&why));
-    buf_done(&why);
-    if (code != ROUTER_OK) return;
     asking->own = router;
     struct router_request request = router_current_version_request();
     if (samples(asking))

@@ -126,26 +126,6 @@ int holder_keep(struct holder *holder) {
     return exit_code;
 }
 
-/* Sets the token, unless another holder was faster. */
-static int try_to_take(struct holder *holder) {
-    const struct library_request_id id = library_request_id_new();
-    struct txn_guard guard = {.kind = TXN_GUARD_ABSENT, .key = holder->key};
-    struct txn_op put = {.kind = TXN_OP_PUT, .key = holder->key, .value = holder->value};
-    const struct txn_command command = {.request_id = slice_from_text(id.text),
-                                        .guard_count = 1,
-                                        .guards = &guard,
-                                        .op_count = 1,
-                                        .ops = &put};
-    const struct lease_question question = {
-        .op = LEASE_WRITE, .id = holder->lease, .command = &command};
-    int exit_code = lease_ask(&holder->asker, question);
-    if (exit_code != CMD_OK) return exit_code;
-    const struct kv_lease_answer *answer = holder->asker.answer;
-    if (answer->result == LEASE_DONE && answer->outcome) holder->token = answer->outcome->commit_ts;
-    if (answer->result == LEASE_NOT_FOUND) holder->renewed_us = 0; /* the renewal says so */
-    return CMD_OK;
-}
-
 static int say_held(const struct holder *holder) {
     common_complain_text(holder->asker.name, "the lock is held, or others are waiting for it");
     return CMD_FAILED;
@@ -159,7 +139,7 @@ static int stand_in_line(struct holder *holder, struct library_lock *lock, bool 
     enum router_code code =
         library_lock_round(&asker->caller, lock, waits ? wait_us : 0,
                            kv_session_options(asker->session)->timeout_ms * 1000);
-    if (lock->lacks_line || kv_signalled(asker->session)) return CMD_OK;
+    if (kv_signalled(asker->session)) return CMD_OK;
     if (code != ROUTER_OK) {
         common_complain_text(asker->name, "%s", buf_text(&asker->caller.text));
         return asker->caller.was_ended ? CMD_FAILED : kv_exit_code(code);
@@ -168,21 +148,6 @@ static int stand_in_line(struct holder *holder, struct library_lock *lock, bool 
     if (answer->result == LEASE_DONE && answer->outcome) holder->token = answer->outcome->commit_ts;
     if (answer->result == LEASE_NOT_FOUND) holder->renewed_us = 0; /* the renewal says so */
     return answer->result == LEASE_REFUSED && !waits ? say_held(holder) : CMD_OK;
-}
-
-/* Where there is no line. It reads first, so that waiting writes nothing but renewals. */
-static int contend(struct holder *holder, bool waits) {
-    struct holder_sighting sighting = {0};
-    int exit_code = holder_look(&holder->asker, holder->key, &sighting);
-    if (exit_code == CMD_OK && sighting.token == 0) {
-        exit_code = try_to_take(holder);
-    } else if (exit_code == CMD_OK && waits) {
-        exit_code = holder_await_change(&holder->asker, holder->key, &sighting, holder->ttl_us / 4);
-    } else if (exit_code == CMD_OK) {
-        exit_code = say_held(holder);
-    }
-    buf_done(&sighting.value);
-    return exit_code;
 }
 
 int holder_acquire(struct holder *holder, const char *ttl, bool waits) {
@@ -194,9 +159,7 @@ int holder_acquire(struct holder *holder, const char *ttl, bool waits) {
     if (exit_code == CMD_OK) holder->lease = holder->asker.answer->lease.id;
     struct library_lock lock = {holder->lease, holder->key, holder->value};
     while (exit_code == CMD_OK && !holder->acts) {
-        if (holder->token == 0)
-            exit_code =
-                lock.lacks_line ? contend(holder, waits) : stand_in_line(holder, &lock, waits);
+        if (holder->token == 0) exit_code = stand_in_line(holder, &lock, waits);
         if (exit_code == CMD_OK && kv_signalled(holder->asker.session)) return CMD_UNAVAILABLE;
         if (exit_code == CMD_OK) exit_code = holder_keep(holder);
         /* A slow renewal may be out of date when it is answered. */
