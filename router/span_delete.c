@@ -123,8 +123,7 @@ static void take_page(struct router_span_delete *deletion, const struct router_r
     deletion->page.rows = ARENA_NEW_ARRAY(arena, struct range_row, page->row_count + 1);
     deletion->page.row_count = 0;
     deletion->page.as_of = page->as_of;
-    deletion->page.is_blind =
-        feature_is_on(FEATURE_BLIND_DELETES, page->cluster_version) && !deletion->outlived_history;
+    deletion->page.is_blind = !deletion->outlived_history;
     deletion->page.behind = page->more ? arena_copy(arena, page->resume) : SLICE_EMPTY;
     for (uint32_t i = 0; i < page->row_count; i++) {
         const struct range_row *row = &page->rows[i];

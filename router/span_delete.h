@@ -9,9 +9,9 @@
  * 3. A portion that a guard refuses is scanned again. The key that has changed is then too new, so
  *    writers cannot hold a deletion up for ever.
  * 4. Without consent, a span with a ledger's rows is checked first (span_check.h).
- * 5. From cluster version 10, the guards name the scan's timestamp and the deletions say
- *    `has_value`, so replicas read no row for them. Before, the guards name the keys' versions.
- * 6. There, one guard on a portion's interval stands for those of its keys. Any write in the
+ * 5. The guards name the scan's timestamp and the deletions say `has_value`, so replicas read no
+ *    row for them. Once a scan has outlived the history, the guards name the keys' versions.
+ * 6. Until then, one guard on a portion's interval stands for those of its keys. Any write in the
  *    interval refuses it, so after a refusal the next portions have a guard for each key. */
 #ifndef FLOTILLA_ROUTER_SPAN_DELETE_H
 #define FLOTILLA_ROUTER_SPAN_DELETE_H

@@ -9,7 +9,7 @@
 #define DAY_MS UINT64_C(86400000)
 
 static void start(void) {
-    rig_start_at(1, 10);
+    rig_start(1);
     cr_assert_str_eq(rig_get("a"), ""); /* so the router has the map */
 }
 
@@ -322,13 +322,6 @@ Test(expiring, what_cannot_expire_is_refused) {
         ROUTER_INVALID);
     add.ttl_ms = 1000;
     expect_invalid(&add, 1, "a counter cannot expire");
-    cr_assert_eq(rig_rows(), 0);
-}
-
-Test(expiring, an_older_cluster_refuses_a_ttl) {
-    rig_done();
-    rig_start_at(1, 9);
-    expect_invalid((struct txn_op[]){put("a", 1000)}, 1, "version 10");
     cr_assert_eq(rig_rows(), 0);
 }
 

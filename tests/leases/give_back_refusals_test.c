@@ -12,21 +12,12 @@
 static enum txn_result result;
 static const char *refused_key;
 
-static void start_at(uint32_t cluster_version) {
-    rig_start_at(1, cluster_version);
+static void start(void) {
+    rig_start(1);
     cr_assert_eq(rig_put("ada", "100000", 0), TXN_DONE);
 }
 
-static void start(void) {
-    start_at(8);
-}
-
-static void start_before_finalizing(void) {
-    start_at(7);
-}
-
 TestSuite(give_backs, .init = start, .fini = rig_done);
-TestSuite(give_backs_before_version_8, .init = start_before_finalizing, .fini = rig_done);
 
 static struct txn_op add(const char *key, int64_t delta) {
     return (struct txn_op){
@@ -194,18 +185,6 @@ Test(give_backs, a_hold_with_the_option_remembers_which_key_refused_it) {
     rig_run_ms(15000);
     TOLD(REFUSED_MISSING, "ada", GET, .id = 1);
     TOLD(REFUSED_MISSING, "ada", LIST);
-}
-
-Test(give_backs_before_version_8, nothing_is_stored_that_release_0_4_0_cannot_read) {
-    const struct answer *early = ASK(HOLD_RESERVE, .ttl_ms = LONG_MS, .command = payment(true));
-    cr_assert_eq(early->reply.code, ROUTER_INVALID);
-    reserve(1, LONG_MS, payment(false));
-    reserve(2, 1000, payment(false));
-    delete_key(SPENT);
-    TOLD(REFUSED_MISSING, SPENT, RELEASE, .id = 1);
-    rig_run_ms(15000);
-    TOLD(REFUSED_NOT_A_NUMBER, "", GET, .id = 1);
-    TOLD(REFUSED_NOT_A_NUMBER, "", GET, .id = 2);
 }
 
 Test(give_backs, a_timer_keeps_the_option_and_the_refused_key) {

@@ -163,8 +163,6 @@ static int64_t only_hold_on(const char *key) {
 }
 
 Test(holds, are_listed_by_each_key_that_they_touch) {
-    rig_done();
-    rig_start_at(1, 7); /* for steps on release and lapse */
     const char *const keys[] = {"confirmed", "released", "lapsed", "free"};
     struct txn_op steps[3];
     for (size_t i = 0; i < 3; i++)

@@ -17,7 +17,7 @@ static struct call calls[CALLS_MAX];
 static uint32_t call_count;
 
 static void start(void) {
-    rig_start_at(1, 6);
+    rig_start(1);
 }
 
 static void finish(void) {

@@ -14,21 +14,12 @@
 static struct txn_outcome outcome;
 static const char *refused_key;
 
-static void start_at(uint32_t cluster_version) {
-    rig_start_at(1, cluster_version);
+static void start(void) {
+    rig_start(1);
     cr_assert_eq(rig_put("ada", "100", 0), TXN_DONE);
 }
 
-static void start(void) {
-    start_at(6);
-}
-
-static void start_before_finalizing(void) {
-    start_at(5);
-}
-
 TestSuite(payments, .init = start, .fini = rig_done);
-TestSuite(upgraded_payments, .init = start_before_finalizing, .fini = rig_done);
 
 static void answered(void *ctx, const struct lease_reply *reply) {
     struct answer *answer = ctx;
@@ -336,7 +327,7 @@ Test(payments, a_confirmation_does_not_reach_a_later_hold_with_the_id) {
 /* ---- holds that the router remembers ---- */
 
 static void start_remembering(void) {
-    start_at(8);
+    start();
     rig.client.env.recent_holds = lease_recent_holds_new();
 }
 
@@ -457,53 +448,6 @@ Test(recent_holds, old_and_lapsed_ones_are_forgotten) {
     buf_done(&taken);
 }
 
-/* ---- the upgrade ---- */
-
-/* The client's router does not hear of it, and so goes on sending what release 0.2.0 sends. */
-static void finalize(void) {
-    for (uint32_t node = 1; node <= RIG_NODES; node++)
-        range_store_set_version(cluster_store(rig.cluster, node), 6);
-    router_set_cluster_version(rig.reaping.env.router, 6);
-}
-
-Test(upgraded_payments, new_calls_wait_for_the_finalization) {
-    const struct txn_op credit = add(PAYEE, 10);
-    TOLD(DONE, OPEN, RESERVE, .id = 7, .ttl_ms = LONG_MS, .command = debit(10, ""));
-    FAILS(INVALID, GET, .id = 7);
-    FAILS(INVALID, EXTEND, .id = 7, .ttl_ms = LONG_MS);
-    FAILS(INVALID, CONFIRM, .id = 7, .keep = AMOUNT("ada", -1));
-    FAILS(INVALID, RESERVE, .ttl_ms = 1000, .command = debit(1, ""), .step_count = 1,
-          .steps = &credit);
-    TOLD(DONE, CONFIRMED, CONFIRM, .id = 7);
-    cr_assert_eq(rig_rows(), 1);
-}
-
-Test(upgraded_payments, a_retry_finds_its_record_in_either_form) {
-    struct txn_command *ticket = with(insert("ticket"), only("pay"));
-    int64_t old =
-        TOLD(DONE, OPEN, RESERVE, .user = S("ann"), .ttl_ms = LONG_MS, .command = debit(1, "old"));
-    TOLD(DONE, CONFIRMED, CONFIRM, .id = old, .user = S("ann"), .command = ticket);
-    finalize();
-    cr_assert_eq(old, TOLD_BY(reaping, DONE, UNKNOWN, RESERVE, .user = S("ann"), .ttl_ms = LONG_MS,
-                              .command = debit(1, "old")));
-    TOLD_BY(reaping, DONE, CONFIRMED, CONFIRM, .id = old, .user = S("ann"), .command = ticket);
-    int64_t new =
-        TOLD_BY(reaping, DONE, OPEN, RESERVE, .ttl_ms = LONG_MS, .command = debit(2, "new"));
-    TOLD_BY(reaping, DONE, CONFIRMED, CONFIRM, .id = new, .command = only("pay"));
-    cr_assert_eq(new, TOLD(DONE, UNTOLD, RESERVE, .ttl_ms = LONG_MS, .command = debit(2, "new")));
-    TOLD(DONE, CONFIRMED, CONFIRM, .id = new, .command = only("pay"));
-    cr_assert_str_eq(rig_get("ada"), "97");
-}
-
-Test(upgraded_payments, an_end_does_not_pass_for_that_of_a_later_hold) {
-    finalize();
-    TOLD_BY(reaping, DONE, OPEN, RESERVE, .id = 7, .ttl_ms = LONG_MS, .command = debit(1, ""));
-    TOLD_BY(reaping, DONE, CONFIRMED, CONFIRM, .id = 7);
-    TOLD_BY(reaping, DONE, OPEN, RESERVE, .id = 7, .ttl_ms = LONG_MS, .command = debit(1, ""));
-    TOLD(DONE, RELEASED, RELEASE, .id = 7);
-    TOLD_BY(reaping, NOT_FOUND, UNKNOWN, GET, .id = 7);
-}
-
 /* ---- the sweeper ---- */
 
 #define WINDOW_MS 8000U
@@ -577,11 +521,8 @@ Test(payments, the_sweeper_spares_an_end_that_was_written_again) {
     TOLD(DONE, CONFIRMED, GET, .id = 7);
 }
 
-Test(payments, a_step_is_one_that_every_router_can_read) {
+Test(payments, max_is_no_step) {
     const struct txn_op step = {.kind = TXN_OP_MAX, .key = S(PAYEE), .number = 30};
-    for (uint32_t node = 1; node <= RIG_NODES; node++)
-        range_store_set_version(cluster_store(rig.cluster, node), 7);
-    router_set_cluster_version(rig.client.env.router, 7);
     FAILS(INVALID, RESERVE, .ttl_ms = LONG_MS, .command = debit(1, ""), .step_count = 1,
           .steps = &step);
 }
@@ -612,16 +553,6 @@ Test(payments, steps_and_ends_survive_encoding_and_no_prefix_decodes) {
         bytes.len = prng_below(prng, bytes.len);
         cr_assert(!lease_hold_end_decode(bytes, &end));
     }
-}
-
-Test(payments, what_release_0_3_0_cannot_read_waits_for_cluster_version_7) {
-    struct txn_op journaled = add(PAYEE, 30), row = insert("order");
-    journaled.journal = true;
-    FAILS(INVALID, RESERVE, .ttl_ms = LONG_MS, .command = debit(30, "a"), .step_count = 1,
-          .steps = &journaled);
-    FAILS(INVALID, RESERVE, .ttl_ms = LONG_MS, .command = debit(30, "b"), .on_lapse = {1, &row});
-    FAILS(INVALID, RESERVE, .ttl_ms = LONG_MS, .command = debit(30, "c"), .on_release = {1, &row});
-    expect_balances("100", "");
 }
 
 Test(payments, a_timer_of_a_ledger_keeps_its_options_and_has_its_own_marker) {

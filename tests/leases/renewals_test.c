@@ -6,7 +6,7 @@
 #include "tests/leases/rig.h"
 
 static void start(void) {
-    rig_start_at(1, 6);
+    rig_start(1);
     rig_run_ms(1000); /* the reaper has seen its range, and so inherits no lease */
 }
 
@@ -70,7 +70,7 @@ Test(renewals, a_short_lease_lives_without_a_write_and_ends_on_time) {
     EXPECT(NOT_FOUND, KEEP_ALIVE, .id = 7);
 }
 
-/* These calls derive the time from the row's version, as those of release 0.2.0 do. */
+/* These calls derive the time from the row's version. */
 Test(renewals, readers_see_the_last_renewal) {
     lease_a(2000);
     keep_alive(4, 1500);

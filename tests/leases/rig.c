@@ -146,7 +146,7 @@ static void step(void) {
 }
 
 void rig_start(uint64_t seed) {
-    rig_start_at(seed, 5);
+    rig_start_at(seed, CLUSTER_VERSION_OLDEST);
 }
 
 void rig_start_at(uint64_t seed, uint32_t cluster_version) {

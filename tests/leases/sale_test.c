@@ -20,14 +20,10 @@ static void on_report(void *ctx, const struct lease_give_back_report *report) {
     fates[report->fate]++;
 }
 
-static void start_at(uint32_t version) {
-    rig_start_at(1, version);
+static void start(void) {
+    rig_start(1);
     give_backs = lease_give_backs_new(&rig.reaping.env, on_report, NULL);
     cr_assert_eq(rig_put("free", "1000", 0), TXN_DONE);
-}
-
-static void start(void) {
-    start_at(6);
 }
 
 static void finish(void) {
@@ -36,7 +32,6 @@ static void finish(void) {
 }
 
 TestSuite(sale, .init = start, .fini = finish);
-TestSuite(sale_before_version_6, .fini = finish);
 
 static struct txn_command *add(const char *key, int64_t delta, bool escrow) {
     struct txn_op *op = ARENA_NEW_ARRAY(&rig.arena, struct txn_op, 1);
@@ -195,12 +190,6 @@ static void expect_own_fates(void) {
 
 Test(sale, only_the_holds_that_do_not_fit_are_refused) {
     expect_own_fates();
-}
-
-Test(sale_before_version_6, batches_use_the_released_formats) {
-    start_at(5);
-    expect_own_fates();
-    cr_assert_eq(rig_rows(), 1 + 38);
 }
 
 /* Their sum is 0, but neither keeps its bound. */

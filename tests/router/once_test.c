@@ -145,37 +145,21 @@ Test(router_once, plaintext_runs_end_with_the_permit) {
     }
 }
 
-Test(router_once, waits_for_cluster_version_6) {
-    const struct router_once once = {.key = S("pay")};
-    const struct txn_command empty = {0};
-    cr_assert_eq(refusal_of(0, once, empty), ROUTER_UNAVAILABLE);
-    cr_assert_eq(refusal_of(5, once, empty), ROUTER_INVALID);
-    cr_assert_eq(refusal_of(6, once, empty), ROUTER_OK);
-}
-
-Test(router_once, comparing_requests_waits_for_cluster_version_7) {
-    const struct router_once both[] = {{.key = S("pay"), .fingerprint = S("50")},
-                                       {.key = S("pay"), .same_steps = true}};
-    for (size_t i = 0; i < 2; i++) {
-        cr_assert_eq(refusal_of(6, both[i], (struct txn_command){0}), ROUTER_INVALID);
-        cr_assert_eq(refusal_of(7, both[i], (struct txn_command){0}), ROUTER_OK);
-    }
-}
-
-/* An ignored scope would make the key new once the cluster is upgraded. */
-Test(router_once, a_scope_waits_for_cluster_version_8) {
-    const struct router_once once = {.key = S("pay"), .scope = S("ada")};
-    struct txn_op op = {.kind = TXN_OP_DELETE, .key = once.scope};
+/* What a record has depends on the cluster version. */
+Test(router_once, waits_for_the_first_map) {
+    const struct router_once both[] = {{.key = S("pay")}, {.key = S("pay"), .scope = S("ada")}};
+    struct txn_op op = {.kind = TXN_OP_DELETE, .key = S("ada")};
     const struct txn_command command = {.op_count = 1, .ops = &op};
-    cr_assert_eq(refusal_of(0, once, command), ROUTER_UNAVAILABLE);
-    cr_assert_eq(refusal_of(7, once, command), ROUTER_INVALID);
-    cr_assert_eq(refusal_of(8, once, command), ROUTER_OK);
+    for (size_t i = 0; i < 2; i++) {
+        cr_assert_eq(refusal_of(CLUSTER_VERSION_UNKNOWN, both[i], command), ROUTER_UNAVAILABLE);
+        cr_assert_eq(refusal_of(CLUSTER_VERSION_OLDEST, both[i], command), ROUTER_OK);
+    }
 }
 
 Test(router_once, opens_no_reserved_row_to_a_user) {
     struct arena arena = {0};
     struct txn_op op = {.kind = TXN_OP_DELETE, .key = router_once_row_key(&arena, S(""), S("x"))};
-    cr_assert_eq(refusal_of(6, (struct router_once){.key = S("pay")},
+    cr_assert_eq(refusal_of(CLUSTER_VERSION_OLDEST, (struct router_once){.key = S("pay")},
                             (struct txn_command){.op_count = 1, .ops = &op}),
                  ROUTER_INVALID);
     arena_done(&arena);

@@ -266,18 +266,6 @@ Test(router_ordered, a_silent_node_has_its_questions_asked_elsewhere) {
     cr_assert_eq(TAKE(2)->request.kind, RANGE_WATCH);
 }
 
-Test(router_ordered, an_older_cluster_gets_short_questions_instead_of_rounds) {
-    begin("c");
-    struct sent *question = TAKE(1);
-    pass(ROUTER_WATCH_IDLE_US);
-    REPLY(TAKE(1), INVALID);
-    pass(ROUTER_WATCH_WAIT_US_MIN / 2);
-    NOTHING_SENT();
-    answer(question, "", 20, 0);
-    cr_assert_eq(TAKE(1)->request.timeout_us, ROUTER_WATCH_WAIT_US_MIN);
-    cr_assert_eq(owner.progress, 20);
-}
-
 Test(router_ordered, a_round_brings_the_version_of_an_event_unless_the_cluster_refuses_it) {
     begin("k");
     struct sent *left = TAKE(1);

@@ -12,7 +12,7 @@
 static char names[KEYS][NAME_BYTES + 1];
 static uint64_t versions[KEYS]; /* 0: deleted */
 static uint64_t now;
-static uint32_t work_max, cluster_version, blind_deletes, scans, guards;
+static uint32_t work_max, blind_deletes, scans, guards;
 static bool forgets_history;
 static bool has_ledger; /* behind the keys */
 static struct router_span_delete deletion;
@@ -51,7 +51,7 @@ static void begin(struct slice start, struct slice end, uint64_t as_of) {
 
 static enum router_code answer_scan(const struct router_request *request) {
     static struct range_row rows[KEYS];
-    struct router_reply reply = {.rows = rows, .as_of = ++now, .cluster_version = cluster_version};
+    struct router_reply reply = {.rows = rows, .as_of = ++now};
     if (txn_key_lies_in_ledger(request->start)) {
         rows[0] = (struct range_row){.key = SLICE_LITERAL("@ledger:shop/d:ada"), .version = 1};
         reply.row_count = 1;
@@ -127,23 +127,18 @@ Test(span_delete, keeps_what_is_written_between_its_scan_and_its_write) {
     cr_assert(keys_left() == 2 && versions[7] > 0 && versions[2000] > 0);
 }
 
-Test(span_delete, deletes_blind_only_where_the_cluster_can_and_outruns_a_hot_key) {
-    for (uint32_t is_new = 0; is_new < 2; is_new++) {
-        set_up();
-        cluster_version = feature_version(FEATURE_BLIND_DELETES) - 1 + is_new;
-        begin(key_of(0), SLICE_EMPTY, 0);
-        for (uint32_t steps = 0; steps < 8; steps++) {
-            cr_assert_eq(step(), ROUTER_OK);
-            versions[7] = ++now;
-        }
-        cr_assert(deletion.finished && keys_left() == 1);
-        cr_assert_eq(deletion.deleted, KEYS - 1);
-        cr_assert_eq(blind_deletes, is_new ? KEYS - 1 : 0);
+Test(span_delete, deletes_blind_and_outruns_a_hot_key) {
+    begin(key_of(0), SLICE_EMPTY, 0);
+    for (uint32_t steps = 0; steps < 8; steps++) {
+        cr_assert_eq(step(), ROUTER_OK);
+        versions[7] = ++now;
     }
+    cr_assert(deletion.finished && keys_left() == 1);
+    cr_assert_eq(deletion.deleted, KEYS - 1);
+    cr_assert_eq(blind_deletes, KEYS - 1);
 }
 
 Test(span_delete, needs_one_scan_for_several_portions_and_one_guard_for_each) {
-    cluster_version = feature_version(FEATURE_BLIND_DELETES);
     begin(key_of(0), SLICE_EMPTY, 0);
     finish();
     cr_assert(keys_left() == 0 && deletion.portions == 3);
@@ -152,7 +147,6 @@ Test(span_delete, needs_one_scan_for_several_portions_and_one_guard_for_each) {
 
 Test(span_delete, keeps_a_write_at_either_bound_of_a_later_portion) {
     static const uint32_t written[] = {ROUTER_PORTION_KEYS_MAX, 2 * ROUTER_PORTION_KEYS_MAX - 1};
-    cluster_version = feature_version(FEATURE_BLIND_DELETES);
     for (uint32_t i = 0; i < 2; i++) {
         set_up();
         begin(key_of(0), SLICE_EMPTY, 0);
@@ -166,7 +160,6 @@ Test(span_delete, keeps_a_write_at_either_bound_of_a_later_portion) {
 
 Test(span_delete, guards_each_key_if_an_interval_has_too_many_ranges) {
     const struct router_reply invalid = {.code = ROUTER_INVALID};
-    cluster_version = feature_version(FEATURE_BLIND_DELETES);
     begin(key_of(0), SLICE_EMPTY, 0);
     cr_assert_eq(step(), ROUTER_OK);
     cr_assert_eq(router_span_delete_take(&deletion, &invalid).code, ROUTER_OK);
@@ -179,10 +172,7 @@ Test(span_delete, guards_each_key_if_an_interval_has_too_many_ranges) {
 Test(span_delete, guards_the_longest_key_by_itself) {
     static const uint8_t longest[TXN_KEY_BYTES_MAX] = {'0'};
     struct range_row row = {.key = slice_make(longest, sizeof(longest)), .version = 1};
-    const struct router_reply page = {.rows = &row,
-                                      .row_count = 1,
-                                      .as_of = now,
-                                      .cluster_version = feature_version(FEATURE_BLIND_DELETES)};
+    const struct router_reply page = {.rows = &row, .row_count = 1, .as_of = now};
     struct buf error = {0};
     begin(SLICE_LITERAL("0"), SLICE_EMPTY, 0);
     cr_assert_eq(router_span_delete_take(&deletion, &page).code, ROUTER_OK);
@@ -191,7 +181,6 @@ Test(span_delete, guards_the_longest_key_by_itself) {
 }
 
 Test(span_delete, guards_by_versions_once_a_scan_was_too_old) {
-    cluster_version = feature_version(FEATURE_BLIND_DELETES);
     forgets_history = true;
     begin(key_of(0), SLICE_EMPTY, 0);
     finish();

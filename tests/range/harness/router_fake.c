@@ -236,14 +236,6 @@ static void run_command(struct fake *fake, const struct fake_range *range,
         budgeted.budgeted = true;
         command.part = &budgeted;
     }
-    enum txn_phase phase = command.part ? command.part->phase : TXN_PREWRITE;
-    if ((fake->lacks_heartbeats && phase >= TXN_HEARTBEAT) ||
-        (fake->lacks_groups && command.part && txn_part_is_of_group(command.part)) ||
-        (fake->lacks_heartbeat_batches && phase == TXN_HEARTBEATS)) {
-        reply->code = RANGE_REPLY_INVALID;
-        buf_done(&encoded);
-        return;
-    }
     struct txn_span span = {.start = slice_from_buf(&range->descriptor.start),
                             .end = slice_from_buf(&range->descriptor.end)};
     txn_apply_begin(fake->apply, fake->batch);

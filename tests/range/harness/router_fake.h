@@ -73,10 +73,7 @@ struct fake {
     struct storage_batch *batch;
     struct txn_apply *apply;
     struct txn_cache *cache;
-    bool lacks_heartbeats;        /* as nodes before cluster version 4 */
-    bool lacks_heartbeat_batches; /* as nodes before version 5 */
-    bool lacks_groups;            /* likewise */
-    bool names_orphans;           /* LOCKED names all transactions of the range */
+    bool names_orphans; /* LOCKED names all transactions of the range */
     struct txn_locks *locks;
     struct arena arena; /* reset per request */
     uint64_t next_ts, next_range_id;

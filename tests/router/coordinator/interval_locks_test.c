@@ -55,7 +55,7 @@ static bool can_write(const char *key) {
 
 static void set_up(void) {
     fake_start_warm(&fake, 1);
-    router_set_cluster_version(fake.router, feature_version(FEATURE_LOCKED_SCANS));
+    router_set_cluster_version(fake.router, CLUSTER_VERSION_OLDEST);
     cr_assert(can_write("a") && can_write("h") && can_write("q"));
     answer.fake = &fake;
     holder = begin("holder");
@@ -293,9 +293,6 @@ Test(router_interval_locks, intervals_of_a_router_are_bounded) {
 Test(router_interval_locks, bad_claims_are_refused) {
     cr_assert_eq(claim(RANGE_CLAIM_BLOCKED, 1, "a"), ROUTER_INVALID);
     cr_assert_eq(claim(RANGE_CLAIM_ACQUIRE, 1, "h"), ROUTER_INVALID);
-    fake_new_router(&fake);
-    router_set_cluster_version(fake.router, feature_version(FEATURE_LOCKED_SCANS) - 1);
-    cr_assert_eq(claim(RANGE_CLAIM_ACQUIRE, 1, "a"), ROUTER_INVALID);
 }
 
 Test(router_interval_locks, lock_that_cannot_be_had_ends_the_transaction_and_leaves_nothing) {

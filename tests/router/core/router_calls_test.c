@@ -48,41 +48,6 @@ Test(router_calls, an_unanswered_change_is_unknown_and_anything_else_timed_out) 
     }
 }
 
-Test(router_calls, it_refuses_raw_changes_of_ledgers_until_nodes_can) {
-    struct txn_op op = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("@ledger:shop/x")};
-    const struct txn_command write = {.op_count = 1, .ops = &op};
-    const struct router_request request = {.op = ROUTER_WRITE, .command = &write};
-    router_set_cluster_version(wire.router, feature_version(FEATURE_SAFEGUARDS) - 1);
-    ENDED(wire_submit(request), INVALID, "may_damage_ledgers");
-    op.may_damage_ledgers = true;
-    struct result *result = wire_submit(request);
-    wire_ok(TAKE(1));
-    ENDED(result, OK, "");
-}
-
-Test(router_calls, consent_holds_across_ranges_before_nodes_can_decode_it) {
-    struct txn_op ops[] = {
-        {.kind = TXN_OP_PUT, .key = S("@ledger:shop/x"), .may_damage_ledgers = true},
-        {.kind = TXN_OP_PUT, .key = S("h")}};
-    const struct txn_command write = {.request_id = S("id"), .op_count = 2, .ops = ops};
-    router_set_cluster_version(wire.router, feature_version(FEATURE_SAFEGUARDS) - 1);
-    const struct result *result = SUBMIT(.op = ROUTER_WRITE, .command = &write);
-    cr_assert(!result->done, "%s", result->text);
-    cr_assert_eq(wire.sent_count, 2);
-}
-
-Test(router_calls, a_large_write_is_judged_by_all_its_operations) {
-    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = S("0")},
-                           {.kind = TXN_OP_PUT, .key = S("@ledger:shop/x")}};
-    const struct txn_command write = {.request_id = S("id"), .op_count = 2, .ops = ops};
-    const struct slice cut = S("1");
-    struct router_request request = {.op = ROUTER_WRITE, .command = &write};
-    router_request_set_cuts(&request, &cut, 1);
-    router_set_cluster_version(wire.router, feature_version(FEATURE_SAFEGUARDS) - 1);
-    ENDED(wire_submit(request), INVALID, "may_damage_ledgers");
-    NOTHING_SENT();
-}
-
 Test(router_calls, a_change_without_time_is_not_sent) {
     for (enum router_op op = ROUTER_GET; op <= ROUTER_WATCH; op++) {
         wire_start();
@@ -520,7 +485,7 @@ Test(router_calls, a_full_router_takes_every_step_but_no_new_work) {
 Test(router_calls, a_full_router_records_the_refusal_of_a_keyed_write) {
     struct txn_op add = {.kind = TXN_OP_ADD, .key = S("z"), .delta = 1};
     const struct txn_command command = {.op_count = 1, .ops = &add};
-    router_set_cluster_version(wire.router, 6);
+    router_set_cluster_version(wire.router, CLUSTER_VERSION_OLDEST);
     struct result *write =
         SUBMIT(.op = ROUTER_WRITE, .command = &command, .once = &(struct router_once){S("pay")});
     const struct sent *sent = TAKE(1);

@@ -144,16 +144,3 @@ Test(router_interactive_locks, releases_only_what_its_router_may_have_left) {
         TRACED(left ? "release ab;" : "");
     }
 }
-
-Test(router_interactive_locks, names_no_claim_to_an_older_router) {
-    lock_with_values();
-    commit();
-    fail(ROUTER_INVALID);
-    cr_assert_eq(call.request.claim_age, 0);
-    fail(ROUTER_INVALID);
-    cr_assert_eq(told.state, ROUTER_TXN_INVALID);
-    begin();
-    lock("a", 5);
-    commit();
-    cr_assert_eq(call.request.claim_age, 0);
-}

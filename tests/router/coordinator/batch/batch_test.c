@@ -222,15 +222,6 @@ Test(router_batch, users_and_priorities_stay_apart) {
     cr_assert_eq(largest_batch, WRITES / 4 - ROUTER_LONE_WRITES_MAX_DEFAULT);
 }
 
-Test(router_batch, writes_go_unbatched_before_cluster_version_5) {
-    start(true, WRITES);
-    fake.lacks_groups = true;
-    submit_all();
-    run();
-    expect_done(WRITES);
-    cr_assert_eq(largest_batch, 0);
-}
-
 Test(router_batch, write_that_expires_in_its_queue_has_changed_nothing) {
     struct reservation *hasty = &writes[WRITES - 1];
     start(false, WRITES);

@@ -32,9 +32,9 @@ static void count(void *ctx, const struct txn_command *command, const struct txn
     if (bytes > largest_part_bytes) largest_part_bytes = bytes;
 }
 
-static void start(uint32_t op_count, uint32_t cluster_version) {
+static void start(uint32_t op_count) {
     fake_start_warm(&fake, 1);
-    router_set_cluster_version(fake.router, cluster_version);
+    router_set_cluster_version(fake.router, CLUSTER_VERSION_NEWEST);
     fake.on_evaluated = count;
     for (uint32_t i = 0; i < WRITES; i++) {
         struct payment *payment = &payments[i];
@@ -101,7 +101,7 @@ static void expect_all_unbatched(const struct metric *cause) {
 }
 
 Test(router_forms, guard_in_a_third_range) {
-    start(2, CLUSTER_VERSION_NEWEST);
+    start(2);
     guard_all("q");
     run_all(TXN_DONE);
     expect_one_batch();
@@ -109,7 +109,7 @@ Test(router_forms, guard_in_a_third_range) {
 
 Test(router_forms, guard_that_unbatched_lies_in_another_range_refuses_its_members) {
     struct answer frozen = {0};
-    start(1, CLUSTER_VERSION_NEWEST);
+    start(1);
     fake_put(&fake, "q", "frozen", NULL, &frozen);
     fake_run(&fake, fake.now_us + FAKE_SECOND);
     guard_all("q");
@@ -117,22 +117,15 @@ Test(router_forms, guard_that_unbatched_lies_in_another_range_refuses_its_member
     expect_one_batch();
 }
 
-Test(router_forms, guard_goes_unbatched_before_cluster_version_8) {
-    start(2, feature_version(FEATURE_LARGE_MEMBERS) - 1);
-    guard_all("q");
-    run_all(TXN_DONE);
-    expect_all_unbatched(&metric_router_alone_guard_total);
-}
-
 Test(router_forms, guard_on_a_key_that_the_write_changes_goes_unbatched) {
-    start(2, CLUSTER_VERSION_NEWEST);
+    start(2);
     guard_all(NULL);
     run_all(TXN_DONE);
     expect_all_unbatched(&metric_router_alone_guard_total);
 }
 
 Test(router_forms, add_that_returns_the_balance_of_a_cold_key) {
-    start(2, CLUSTER_VERSION_NEWEST);
+    start(2);
     for (uint32_t i = 0; i < WRITES; i++)
         payments[i].ops[0].escrow = false;
     run_all(TXN_DONE);
@@ -141,7 +134,7 @@ Test(router_forms, add_that_returns_the_balance_of_a_cold_key) {
 }
 
 Test(router_forms, sweep_of_a_hot_fee_account_stays_out_of_the_batch_of_its_payments) {
-    start(2, CLUSTER_VERSION_NEWEST);
+    start(2);
     for (uint32_t i = 0; i < WRITES; i++) {
         payments[i].ops[1].key = SLICE_LITERAL("house");
         payments[i].ops[1].maximum = WRITES;
@@ -152,26 +145,26 @@ Test(router_forms, sweep_of_a_hot_fee_account_stays_out_of_the_batch_of_its_paym
 }
 
 Test(router_forms, sixteen_operations) {
-    start(TXN_MEMBER_OPS_MAX, CLUSTER_VERSION_NEWEST);
+    start(TXN_MEMBER_OPS_MAX);
     run_all(TXN_DONE);
     expect_one_batch();
 }
 
 Test(router_forms, seventeen_operations_go_unbatched) {
-    start(OPS_MAX, CLUSTER_VERSION_NEWEST);
+    start(OPS_MAX);
     run_all(TXN_DONE);
     expect_all_unbatched(&metric_router_alone_steps_total);
 }
 
 Test(router_forms, rows_of_a_few_kibibytes) {
-    start(2, CLUSTER_VERSION_NEWEST);
+    start(2);
     insert_rows(6000);
     run_all(TXN_DONE);
     expect_one_batch();
 }
 
 Test(router_forms, part_of_a_batch_is_bounded_in_bytes) {
-    start(2, CLUSTER_VERSION_NEWEST);
+    start(2);
     fake.config.lone_writes_max = 1;
     fake_new_router(&fake);
     router_set_cluster_version(fake.router, CLUSTER_VERSION_NEWEST);
@@ -182,14 +175,14 @@ Test(router_forms, part_of_a_batch_is_bounded_in_bytes) {
 }
 
 Test(router_forms, larger_rows_go_unbatched) {
-    start(2, CLUSTER_VERSION_NEWEST);
+    start(2);
     insert_rows(sizeof(row));
     run_all(TXN_DONE);
     expect_all_unbatched(&metric_router_alone_bytes_total);
 }
 
 Test(router_forms, repeats_are_sent_back_by_their_batch) {
-    start(2, CLUSTER_VERSION_NEWEST);
+    start(2);
     run_all(TXN_DONE);
     run_all(TXN_DONE);
     cr_assert_eq(metric_router_alone_sent_back_total.value, GROUPED);

@@ -145,9 +145,8 @@ static void expect_each_once(void) {
     cr_assert_str_eq(rows.rows, expected);
 }
 
-static void start(uint32_t cluster_version) {
+static void start(void) {
     fake_start_warm(&fake, 1);
-    router_set_cluster_version(fake.router, cluster_version);
     fake.router->config.forward_nodes_min = 1;
     to_ranges = fake.router->io;
     fake.router->io.send = send_frame;
@@ -161,7 +160,7 @@ static void make_offer(void) {
 }
 
 static void start_forwarding(void) {
-    start(CLUSTER_VERSION_NEWEST);
+    start();
     make_offer();
 }
 
@@ -205,7 +204,7 @@ Test(router_forward, unfit_and_drained_nodes_are_passed_over_also_amid_a_load) {
 }
 
 Test(router_forward, load_is_offered_if_two_of_its_size_fit_one_node) {
-    start(CLUSTER_VERSION_NEWEST);
+    start();
     submit(ROUTER_PROXY_WRITES_MIN / 2 + 1, false);
     run(FAKE_SECOND);
     cr_assert_eq(proxy_node, 0);
@@ -213,12 +212,6 @@ Test(router_forward, load_is_offered_if_two_of_its_size_fit_one_node) {
     run(FAKE_SECOND);
     cr_assert_neq(proxy_node, 0);
     expect_each_once();
-}
-
-Test(router_forward, nothing_is_offered_before_the_cluster_version) {
-    start(8);
-    make_offer();
-    cr_assert_eq(proxy_node, 0);
 }
 
 static void lose_outcomes(bool has_private_id) {
@@ -281,7 +274,7 @@ Test(router_forward, writes_of_a_silent_range_ask_it_themselves) {
 }
 
 Test(router_forward, slow_proxy_gets_no_writes) {
-    start(CLUSTER_VERSION_NEWEST);
+    start();
     out.is_blocked = true;
     make_offer();
     out.is_blocked = false;
@@ -317,7 +310,7 @@ Test(router_forward, unrecorded_refusal_is_told_only_if_no_copy_is_left) {
 }
 
 Test(router_forward, proxy_takes_shared_loads_up_to_its_capacity) {
-    start(CLUSTER_VERSION_NEWEST);
+    start();
     has_company = false;
     const uint32_t half = ROUTER_PROXY_WRITES_MIN / 2;
     cr_assert_eq(offer(0, half, "ada"), RANGE_FORWARD_UNSHARED);
@@ -332,7 +325,7 @@ Test(router_forward, proxy_takes_shared_loads_up_to_its_capacity) {
 }
 
 Test(router_forward, proxy_of_many_ranges_is_full_with_the_fewest_writes) {
-    start(CLUSTER_VERSION_NEWEST);
+    start();
     has_company = false;
     const uint32_t half = ROUTER_PROXY_WRITES_MIN / 2;
     offered_ranges = ROUTER_PROXY_DENSE_RANGES_MAX;

@@ -47,7 +47,7 @@ static void make_transfer(struct transfer *transfer, uint32_t number, uint32_t r
         .request_id = slice_from_text(transfer->id), .op_count = 2, .ops = transfer->ops};
 }
 
-static void start(uint32_t cluster_version, uint32_t ranges) {
+static void start(uint32_t ranges) {
     static const char *const cuts[] = {"b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"};
     static struct answer warm;
     fake_init(&fake, 1);
@@ -55,7 +55,6 @@ static void start(uint32_t cluster_version, uint32_t ranges) {
     fake.config.window_min = 4 * WRITES;
     fake.on_evaluated = count;
     fake_new_router(&fake);
-    router_set_cluster_version(fake.router, cluster_version);
     fake_scan(&fake, "", "", false, 0, &warm);
     fake_run(&fake, fake.now_us + FAKE_SECOND);
     transfers = memory_zalloc(WRITES * sizeof(*transfers));
@@ -104,7 +103,7 @@ static void expect_each_once(void) {
 }
 
 Test(router_large_batch, release_carries_a_byte_for_each_of_its_own_members) {
-    start(CLUSTER_VERSION_NEWEST, RANGES);
+    start(RANGES);
     submit_all();
     expect_each_once();
     cr_assert_gt(largest_batch, 4 * TXN_PART_MEMBERS_MAX);
@@ -112,21 +111,14 @@ Test(router_large_batch, release_carries_a_byte_for_each_of_its_own_members) {
 }
 
 Test(router_large_batch, part_has_no_more_members_than_a_small_batch) {
-    start(CLUSTER_VERSION_NEWEST, 2);
+    start(2);
     submit_all();
     expect_each_once();
     cr_assert(largest_batch == TXN_PART_MEMBERS_MAX && largest_part == TXN_PART_MEMBERS_MAX);
 }
 
-Test(router_large_batch, neither_is_sent_before_cluster_version_7) {
-    start(6, RANGES);
-    submit_all();
-    expect_each_once();
-    cr_assert(largest_batch == TXN_PART_MEMBERS_MAX && excerpts == 0);
-}
-
 Test(router_large_batch, member_that_is_short_of_time_fails_no_other) {
-    start(CLUSTER_VERSION_NEWEST, RANGES);
+    start(RANGES);
     const struct transfer *hasty = &transfers[WRITES / 2];
     fake.delay_min_us = fake.delay_max_us = 40000;
     for (struct transfer *at = transfers; at < transfers + WRITES; at++) {
@@ -145,13 +137,12 @@ Test(router_large_batch, member_that_is_short_of_time_fails_no_other) {
 Test(router_large_batch, another_router_finishes_it) {
     for (uint64_t step = 1; step < 12; step += 2) {
         if (step > 1) stop();
-        start(CLUSTER_VERSION_NEWEST, RANGES);
+        start(RANGES);
         fake.delay_min_us = 500;
         fake.delay_max_us = 1500;
         submit_all();
         fake_run(&fake, fake.now_us + 1000 * step);
         fake_new_router(&fake);
-        router_set_cluster_version(fake.router, CLUSTER_VERSION_NEWEST);
         submit_all();
         expect_each_once();
     }

@@ -48,16 +48,6 @@ Test(router_hand_over, locks_that_are_left_go_as_soon_as_the_anchor_has_answered
     ASKED("release h 20");
 }
 
-Test(router_hand_over, an_older_cluster_gets_the_plain_steps) {
-    commit();
-    ASKED("finish a 20; release h 20");
-    leader_fail('a', ROUTER_INVALID);
-    ASKED("finish a 20");
-    cr_assert(!leader_command('a')->part->early);
-    commit();
-    ASKED("finish a 20");
-}
-
 Test(router_hand_over, the_client_hears_of_its_locks_in_time_to_renew_them) {
     const struct client *client = claim(RANGE_CLAIM_ACQUIRE);
     CLAIMED("acquire a");

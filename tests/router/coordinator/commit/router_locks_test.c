@@ -151,18 +151,6 @@ Test(router_locks, transactions_of_one_range_share_their_heartbeats) {
     cr_assert_eq(router_next_us(fake.router), UINT64_MAX, "heartbeats have ended");
 }
 
-Test(router_locks, heartbeats_go_singly_to_a_cluster_that_refuses_a_batch) {
-    static struct answer slow[2];
-    fake.lacks_heartbeat_batches = true;
-    fake_freeze(&fake, 2);
-    add("aq", TXN_PRIORITY_NORMAL, &slow[0]);
-    add("br", TXN_PRIORITY_NORMAL, &slow[1]);
-    run(ROUTER_HEARTBEAT_US + MOMENT_US);
-    cr_assert_eq(evaluated[TXN_HEARTBEAT], 2);
-    run(ROUTER_HEARTBEAT_US);
-    cr_assert_eq(evaluated[TXN_HEARTBEAT], 4);
-}
-
 Test(router_locks, attempts_are_dated_once_the_oracles_time_is_known) {
     fake.next_ts = UINT64_C(7000) << MVCC_TS_COUNTER_BITS;
     add("aq", TXN_PRIORITY_NORMAL, &answer);
@@ -199,14 +187,6 @@ Test(router_locks, recovery_waits_until_heartbeats_end) {
     run(TTL_US + MOMENT_US);
     cr_assert_eq(evaluated[TXN_FORGET], 0, "its coordinator may still ask for the outcome");
     cr_assert_eq(txn_locks_count(fake.locks), 0);
-}
-
-Test(router_locks, recovery_works_with_nodes_that_know_no_heartbeats) {
-    fake.lacks_heartbeats = true;
-    leave_orphan("ah");
-    add("h", TXN_PRIORITY_NORMAL, &answer);
-    expect_end(TXN_DONE);
-    cr_assert_eq(answer.first_number, 2);
 }
 
 /* The coordinator wakes up and does all the rest while recovery's FINISH is on its way. */

@@ -36,17 +36,6 @@ Test(router_unmarked, a_part_whose_prewrite_was_repeated_leaves_its_mark) {
     cr_assert(!leader_command('h')->part->unmarked);
 }
 
-Test(router_unmarked, a_node_of_an_older_release_gets_the_plain_steps) {
-    prewrite_both();
-    commit_and_finish();
-    leader_fail('h', ROUTER_INVALID);
-    ASKED("release h 20");
-    cr_assert(!leader_command('h')->part->unmarked);
-    leader_say_span('h', TXN_DONE, "g", "p");
-    ASKED_SOON("forget a");
-    cr_assert(!leader_command('a')->part->unmarked);
-}
-
 /* ---- at the range ---- */
 
 SOLO_SUITE(range_unmarked);

@@ -342,7 +342,6 @@ Test(router_conflicts, write_whose_turn_comes_too_late_passes_it_on) {
 }
 
 Test(router_conflicts, writes_share_a_claim_and_the_last_one_releases_it) {
-    router_set_cluster_version(leader_router, CLUSTER_VERSION_NEWEST);
     leader_write("", "=h");
     leader_write("", "=h =i");
     ASKED("write h =h; write h =h =i");
@@ -412,7 +411,6 @@ Test(router_conflicts, turn_does_not_disturb_an_attempt_that_is_under_way) {
 /* ---- sleeping behind a transaction's lock ---- */
 
 Test(router_conflicts, younger_one_sleeps_and_its_queue_recovers_the_holder) {
-    router_set_cluster_version(leader_router, CLUSTER_VERSION_NEWEST);
     begin();
     leader_say_locked('h', lock_of("h", OLDER));
     roll_back();
@@ -428,7 +426,6 @@ Test(router_conflicts, younger_one_sleeps_and_its_queue_recovers_the_holder) {
 /* Else holders that are merely slow, and follow each other, would starve it. */
 Test(router_conflicts, write_that_has_slept_in_vain_keeps_its_place_at_the_leader) {
     struct txn_lock lock = lock_of("h", OLDER);
-    router_set_cluster_version(leader_router, CLUSTER_VERSION_NEWEST);
     leader_write("", "=h");
     ASKED("write h =h");
     leader_say_locked('h', lock);
@@ -450,7 +447,6 @@ Test(router_conflicts, write_that_has_slept_in_vain_keeps_its_place_at_the_leade
 Test(router_conflicts, escrow_near_its_bound_tries_again_behind_an_open_one) {
     struct txn_lock lock = lock_of("h", OLDER);
     lock.kind = TXN_LOCK_ESCROW;
-    router_set_cluster_version(leader_router, CLUSTER_VERSION_NEWEST);
     leader_write("", "~h");
     ASKED("write h ~h");
     leader_pass(100000);
