@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/control/features.h"
 #include "base/memory.h"
-#include "placement/report/upgrade.h"
 
 #define QUERIES_MAX 16U
 /* Most of the work is gRPC's, and cannot be timed here. These are several times what it takes. */
@@ -31,19 +30,11 @@ static void pass_on(void *ctx, const struct rpc_status *status, struct slice jso
 }
 
 static enum rpc_code check(const struct console_data_relay *data,
-                           const struct console_collector *collector,
                            const struct rpc_console_query *query, struct buf *why) {
     if (query->in_plaintext && !data->in_plaintext) {
         buf_printf(why, "without TLS, the console shows no data, since anybody could read it; use "
                         "TLS, or start every member of placement with `--insecure-console-data`");
         return RPC_PERMISSION_DENIED;
-    }
-    if (!feature_is_on(FEATURE_ACTIVITY, placement_driver_cluster_version(collector->driver))) {
-        buf_printf(why,
-                   "the console shows data from cluster version %u on; upgrade all servers, and "
-                   "run `flotilla admin upgrade finalize`",
-                   feature_version(FEATURE_ACTIVITY));
-        return RPC_FAILED_PRECONDITION;
     }
     if (data->count < QUERIES_MAX &&
         console_budget_allows(&data->budget, clock_monotonic_us(clock_system())))
@@ -56,7 +47,7 @@ static enum rpc_code check(const struct console_data_relay *data,
 bool console_data_admit(struct console_data_relay *data, const struct console_collector *collector,
                         const struct rpc_console_query *query, struct console_asker *asker) {
     struct buf why = {0};
-    const enum rpc_code code = check(data, collector, query, &why);
+    const enum rpc_code code = check(data, query, &why);
     if (code != RPC_OK) {
         asker->done(asker->ctx, &(struct rpc_status){code, slice_from_buf(&why)}, SLICE_EMPTY);
         buf_done(&why);

@@ -35,8 +35,6 @@ void console_relay_done(struct console_relay *relay) {
 static void explain(const struct console_relayed *relayed, struct buf *out) {
     if (relayed->node_id == 0) {
         buf_printf(out, "no node answers placement; see the overview");
-    } else if (relayed->status.code == RPC_UNIMPLEMENTED) {
-        buf_printf(out, "the node that was asked is too old for this view; upgrade it");
     } else if (relayed->status.code == RPC_OK) {
         buf_printf(out, "the node's answer cannot be read; check that the versions match");
     } else {

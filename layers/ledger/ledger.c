@@ -52,19 +52,6 @@ enum ledger_transfer_state ledger_history_state(const struct ledger_history *his
     return history->end->kind == LEDGER_VOID ? LEDGER_IS_VOIDED : LEDGER_IS_EXPIRED;
 }
 
-/* The owner admits no call while the cluster's version is unknown. */
-static bool has_features(const struct ledger_request *request, uint32_t version,
-                         struct buf *error) {
-    if (request->op == LEDGER_MAKE_TRANSFER && ledger_needs_card_payments(request->transfers))
-        return feature_check(FEATURE_CARD_PAYMENTS, version, error) == STATUS_OK;
-    if (request->op == LEDGER_REDACT)
-        return feature_check(FEATURE_REDACTIONS, version, error) == STATUS_OK;
-    if (request->op != LEDGER_LIST_CHANGES && request->change_id.len == 0) return true;
-    if (feature_check(FEATURE_ACCOUNT_CHANGES, version, error) == STATUS_OK) return true;
-    if (request->change_id.len > 0) buf_printf(error, ". Until then, leave out the change id");
-    return false;
-}
-
 struct ledger_call *ledger_call_new(const struct ledger_env *env,
                                     const struct ledger_request *request, ledger_done_fn *done,
                                     void *ctx) {
@@ -76,9 +63,7 @@ struct ledger_call *ledger_call_new(const struct ledger_env *env,
                                  .is_admitted = request->is_admitted,
                                  .only_reads = ledger_permission(request) == ACCESS_READ};
     arena_init(&call->arena, ARENA_BLOCK_BYTES);
-    if (!feature_is_on(FEATURE_ACCOUNT_CHANGES, env->cluster_version) ||
-        !ledger_id_is_valid(env->user))
-        call->env.user = SLICE_EMPTY;
+    if (!ledger_id_is_valid(env->user)) call->env.user = SLICE_EMPTY;
     return call;
 }
 
@@ -86,8 +71,7 @@ void ledger_submit(const struct ledger_env *env, const struct ledger_request *re
                    ledger_done_fn *done, void *ctx) {
     struct buf error = {0};
     struct ledger_call *call = ledger_call_new(env, request, done, ctx);
-    if (ledger_validate_request(request, &error) &&
-        has_features(request, env->cluster_version, &error))
+    if (ledger_validate_request(request, &error))
         ops[request->op].begin(call);
     else
         ledger_call_refuse(call, LEDGER_INVALID, "%s", buf_text(&error));

@@ -1,6 +1,5 @@
 /* Accounts and transfers (docs/internals/ledgers.md). Each call is a chain of requests to a router,
- * on its thread. rpc/proto/flotilla/v1/ledger.proto says what the calls and their fields mean.
- * Since cluster version 8. */
+ * on its thread. rpc/proto/flotilla/v1/ledger.proto says what the calls and their fields mean. */
 #ifndef FLOTILLA_LEDGER_LEDGER_H
 #define FLOTILLA_LEDGER_LEDGER_H
 

@@ -203,7 +203,6 @@ uint64_t backup_agent_tick(struct backup_agent *agent, uint64_t now_us) {
     if (state->report.over) return UINT64_MAX;
     if (state->met_break) stop_reading(agent);
     agent->keeper.wants_stamp = agent->stopping && agent->phase == FOLLOWING;
-    state->may_rest = feature_is_on(FEATURE_FOLLOWER_REPORTS, agent->keeper.facts.cluster_version);
     agent->keeper.listens = agent->phase == FOLLOWING && agent_follow_rests(agent->follow);
     agent->keeper.gathers = agent->pass.reading;
     agent->keeper.wants_news =

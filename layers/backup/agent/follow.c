@@ -132,7 +132,6 @@ static void open_interval(struct agent_follow *follow, uint64_t after_ts) {
 /* A row that comes later starts the count again. */
 static void count_empty_cut(struct agent_follow *follow) {
     const uint64_t usual_us = follow->state->config.cut_us;
-    if (!follow->state->may_rest) return;
     if (follow->empty_cuts < EMPTY_CUTS_BEFORE_REST) {
         follow->empty_cuts++;
         return;

@@ -24,10 +24,6 @@ static const struct backup_catalog *catalog_of(const struct agent_keeper *keeper
     return backup_archive_catalog(state_of(keeper)->config.archive);
 }
 
-static bool has_manifest_tails(const struct agent_keeper *keeper) {
-    return feature_is_on(FEATURE_HISTORIES, keeper->facts.cluster_version);
-}
-
 static uint64_t usual_lifetime_ms(const struct agent_keeper *keeper) {
     return state_of(keeper)->config.keeps_history ? KEPT_HISTORY_MS : HISTORY_HOLD_LIFETIME_MS;
 }
@@ -159,8 +155,7 @@ static enum agent_step check_hold(struct agent_keeper *keeper, const struct hist
 /* Rule 7. */
 static bool needs_copies(const struct agent_keeper *keeper) {
     const struct backup_agent_config *config = &state_of(keeper)->config;
-    return (config->continuous || config->keeps_history) &&
-           feature_is_on(FEATURE_RESTORED_PLACEMENT, keeper->facts.cluster_version);
+    return config->continuous || config->keeps_history;
 }
 
 static enum agent_step ask_again(struct agent_keeper *keeper) {
@@ -204,10 +199,6 @@ static enum agent_step after_success(struct agent_keeper *keeper,
         if (reply->facts.restoring)
             agent_fail(state_of(keeper), STATUS_BUSY,
                        SLICE_LITERAL("the cluster is being restored; finish that first"));
-        if (state_of(keeper)->config.shares && !has_manifest_tails(keeper))
-            agent_fail(state_of(keeper), STATUS_UNSUPPORTED,
-                       SLICE_LITERAL("a shared backup needs cluster version 7; finalize the "
-                                     "upgrade, or leave out --share"));
         keeper->owner = reply->facts.now_ts; /* no other process is given this number */
         return AGENT_CLAIM;
     case AGENT_SURVEY:
@@ -423,22 +414,19 @@ static void claim(struct agent_keeper *keeper) {
     struct backup_claim asked = {.cluster_id = keeper->facts.cluster_id,
                                  .shares = state->config.shares,
                                  .refused_ts = keeper->shared_ts};
-    if (agent_is_single_full(state) && has_manifest_tails(keeper))
-        asked.full_ts = keeper->facts.now_ts;
+    if (agent_is_single_full(state)) asked.full_ts = keeper->facts.now_ts;
     backup_archive_claim_for(state->config.archive, &asked, on_manifest, keeper);
 }
 
 static void append(struct agent_keeper *keeper) {
-    struct backup_addition addition = {.cluster_version = keeper->facts.cluster_version};
+    struct backup_addition addition = {.cluster_version = keeper->facts.cluster_version,
+                                       .history_ts = state_of(keeper)->report.history_ts};
     struct backup_piece *pieces = NULL;
-    if (has_manifest_tails(keeper)) addition.history_ts = state_of(keeper)->report.history_ts;
     if (keeper->step == AGENT_APPEND) {
         pieces = agent_batches_pieces(keeper->batches, keeper->batch_count, &addition.piece_count);
         addition.pieces = pieces;
         addition.placement = slice_from_buf(&keeper->placement);
-        if (state_of(keeper)->config.continuous &&
-            feature_is_on(FEATURE_FOLLOWER_REPORTS, keeper->facts.cluster_version))
-            addition.stored_ts = keeper->facts.now_ts;
+        if (state_of(keeper)->config.continuous) addition.stored_ts = keeper->facts.now_ts;
     }
     backup_archive_append(state_of(keeper)->config.archive, &addition, on_manifest, keeper);
     memory_free(pieces);

@@ -8,10 +8,9 @@ struct agent_state {
     struct backup_agent_config config; /* with the defaults filled in */
     struct backup_agent_report report;
     struct buf error;
-    bool may_rest;       /* from cluster version 8 on; a switch of 0.4.0 would not end the rest */
-    bool met_break;      /* a range has refused a timestamp of an earlier history */
-    bool forgotten;      /* a single full run has found its history gone */
-    uint64_t read_at_us; /* by the rate limit */
+    bool met_break;          /* a range has refused a timestamp of an earlier history */
+    bool forgotten;          /* a single full run has found its history gone */
+    uint64_t read_at_us;     /* by the rate limit */
     uint64_t now_us, due_us; /* of the present tick, and of the next */
 };
 

@@ -1,5 +1,4 @@
-/* A file that is encrypted like a backup, but stands alone, as those of `ledger archive` do. Since
- * cluster version 9.
+/* A file that is encrypted like a backup, but stands alone, as those of `ledger archive` do.
  *
  *   file = BACKUP_SEALED_FILE_MARK ‖ 0x0a ‖ random id (16 bytes) ‖ one block (block.h) */
 #ifndef FLOTILLA_BACKUP_ARCHIVE_SEALED_FILE_H

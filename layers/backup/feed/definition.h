@@ -2,7 +2,7 @@
  *
  *   note   format u8 (1) ‖ flags u8 (bit 0 ordered, 1 previous, 2 scan) ‖ prefix bytes ‖ sink bytes
  *          ‖ scan
- *   scan   (sink hash + sink offset) u64 ‖ key bytes; from cluster version 7
+ *   scan   (sink hash + sink offset) u64 ‖ key bytes
  *
  * `scan` is there while the first scan runs. Afterwards a sink that has offsets keeps it, with
  * BACKUP_FEED_OFFSET_KEY. Releases up to 0.7.0 take a sum for the hash of another sink: they repeat

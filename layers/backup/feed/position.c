@@ -32,11 +32,10 @@ void backup_position_done(struct backup_position *position) {
 
 void backup_position_scan_to(struct backup_position *position, struct slice key) {
     buf_assign(&position->scan_key, key);
-    position->scan_steps += position->stores_scan;
+    position->scan_steps++;
 }
 
 bool backup_position_tell_break(struct backup_position *position) {
-    if (!position->stores_scan) return true;
     if (position->break_note == BACKUP_UNBROKEN) position->break_note = BACKUP_BREAK_DUE;
     return position->break_note == BACKUP_BREAK_SENT && !position->calling;
 }
@@ -165,9 +164,7 @@ static enum status take_hold(struct backup_position *position, const struct cont
     position->start_ts = hold->ts;
     position->acquired_ts = reply->facts.now_ts;
     position->stored_ts = hold->progress_ts;
-    position->stores_scan = feature_is_on(FEATURE_LONG_SCANS, reply->facts.cluster_version);
-    position->awaits_copies = hold->progress_ts == 0 && feature_is_on(FEATURE_RESTORED_PLACEMENT,
-                                                                      reply->facts.cluster_version);
+    position->awaits_copies = hold->progress_ts == 0;
     take_sink_progress(position, hold);
     /* Another process may have created it since the list. */
     return check_definition(position->config, hold, &position->text);
@@ -241,11 +238,11 @@ static struct control_request next_request(struct backup_position *position) {
                                 .progress_ts = position->delivered_ts};
     const bool acquires = position->op == CONTROL_ACQUIRE;
     if (acquires && !position->existed) hold.ts = position->config->after_ts;
-    const bool scans = position->stores_scan && position->delivered_ts + position->stored_ts == 0;
+    const bool scans = position->delivered_ts + position->stored_ts == 0;
     struct backup_feed_definition definition = position->config->definition;
     if (scans)
         definition.scan_key = slice_from_buf(&position->scan_key);
-    else if (position->stores_scan && position->sink_offset > 0)
+    else if (position->sink_offset > 0)
         definition.scan_key = SLICE_LITERAL(BACKUP_FEED_OFFSET_KEY);
     definition.scan_sink = checksum64(position->config->sink_id) + position->sink_offset;
     struct buf key = {0};

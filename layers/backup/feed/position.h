@@ -26,7 +26,6 @@ struct backup_position {
     /* The sink has the scan up to this key, without the prefix. */
     struct buf scan_key;
     uint64_t scan_steps, sent_steps, stored_steps; /* how often it has advanced */
-    bool stores_scan;                              /* the cluster allows that in the note */
     bool has_stale_scan; /* the note has a key that is not this sink's: deliver nothing yet */
     bool awaits_copies;  /* a restored placement might not know the feed: likewise */
     enum backup_break break_note;

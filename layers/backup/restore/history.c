@@ -8,16 +8,8 @@
 
 static void rehearse(struct backup_history *history, const struct ledger_copy_row *row) {
     struct backup_restoring *state = history->sender->state;
-    const enum ledger_copy_kind kind = ledger_copy_kind_of(row);
-    const bool takes_moved = router_has(state->config.router, FEATURE_MOVED_ENTRIES);
     history->newest_moment = max_u64(history->newest_moment, ledger_copy_moment(row));
-    state->report.rewritten_entries +=
-        kind == LEDGER_COPY_REWRITTEN || (kind == LEDGER_COPY_ADDED && !takes_moved);
-    if ((kind == LEDGER_COPY_BOOKS || kind == LEDGER_COPY_MOVED) && !takes_moved)
-        backup_restoring_fail(state, STATUS_UNSUPPORTED,
-                              "the prefix has a ledger, or imported or opening entries, which need "
-                              "cluster version %u; finish the upgrade first",
-                              feature_version(FEATURE_MOVED_ENTRIES));
+    state->report.rewritten_entries += ledger_copy_kind_of(row) == LEDGER_COPY_REWRITTEN;
 }
 
 void backup_history_take(struct backup_history *history, struct range_export_row *row) {
@@ -27,8 +19,7 @@ void backup_history_take(struct backup_history *history, struct range_export_row
     copied.version = ledger_copy_source_take(&history->source, &copied);
     if (!state->report.begun) rehearse(history, &copied);
     arena_reset(&history->arena);
-    if (router_has(state->config.router, FEATURE_MOVED_ENTRIES))
-        row->value = ledger_copy_value(&history->arena, &copied, 0);
+    row->value = ledger_copy_value(&history->arena, &copied, 0);
 }
 
 static void ask_time(struct backup_history *history) {

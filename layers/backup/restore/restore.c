@@ -191,10 +191,6 @@ static enum step step_ask(struct backup_restore *restore) {
                               "upgrade it first",
                               catalog_of(restore)->cluster_version,
                               restore->call.facts.cluster_version);
-    else if (state->config.shares &&
-             !feature_is_on(FEATURE_STAGED_TABLES, restore->call.facts.cluster_version))
-        backup_restoring_fail(state, STATUS_UNSUPPORTED,
-                              "--share needs `flotilla admin upgrade finalize` first");
     else if (restore->call.facts.restoring && !restore->is_awaited)
         resume(restore, at_ts);
     else
@@ -337,7 +333,6 @@ static enum step step_close(struct backup_restore *restore) {
         return CLOSE;
     }
     state->begun_ts = state->config.is_of_standby ? state->report.at_ts : call->facts.now_ts;
-    state->stages = feature_is_on(FEATURE_STAGED_TABLES, call->facts.cluster_version);
     return restore->resumes ? SPLIT : LOOK_AGAIN;
 }
 

@@ -94,7 +94,7 @@ static enum step choose_after_comparing(struct backup_span *span) {
         backup_restoring_fail_as_used(span->state);
         return COMPARE;
     }
-    bool may_stage = span->state->stages && !span->found_any && span->attempts < TABLE_ATTEMPTS;
+    bool may_stage = !span->found_any && span->attempts < TABLE_ATTEMPTS;
     return may_stage && choose_replicas(span) ? STAGE : IMPORT;
 }
 

@@ -17,7 +17,6 @@ struct backup_restoring {
     bool is_increment;   /* as in range_import: every version is merged and sent */
     bool is_plain;       /* the pieces did not shrink, so tables will not either */
     struct buf spare;    /* the memory of the last span, for the next */
-    bool stages;         /* the cluster takes staged tables */
     uint64_t tables;     /* that were begun */
     uint64_t shunned_node, shunned_until_us; /* no table is staged there for a while */
     struct slice ledger_part; /* `into` as it was given, if it has been widened to its ledger */

@@ -61,10 +61,6 @@ static uint64_t source_of(const struct backup_restore_config *config) {
 
 /* ---- recalling ---- */
 
-static bool is_on(const struct backup_restoring *state) {
-    return router_has(state->config.router, FEATURE_PREFIX_RECORDS);
-}
-
 static void send_value(struct backup_unfinished *unfinished, struct slice value) {
     backup_sender_add(unfinished->sender,
                       &(struct backup_send){.op = ROUTER_WRITE, .is_record = true, .rows = value});
@@ -116,7 +112,6 @@ static void judge(struct backup_unfinished *unfinished) {
 bool backup_unfinished_recall(struct backup_unfinished *unfinished) {
     struct backup_restoring *state = unfinished->sender->state;
     const struct backup_restore_config *config = &state->config;
-    if (!is_on(state)) return true;
     if (unfinished->stage == BACKUP_RECORD_UNREAD) {
         unfinished->existing = config->existing;
         unfinished->at_checksum = checksum64(config->at_text);

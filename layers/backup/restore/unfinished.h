@@ -1,4 +1,4 @@
-/* The record of an unfinished restore of plain keys, from cluster version 10 on. It is a reserved
+/* The record of an unfinished restore of plain keys. It is a reserved
  * row (txn/reserved.h), stored before the first key and deleted after the last.
  *
  *   name    'R' ‖ a checksum of the destination, as ten bytes with bit 7 set

@@ -49,8 +49,7 @@ bool backup_consent_begin(struct backup_standby *standby) {
     const struct backup_catalog *catalog = catalog_of(standby);
     const bool has_observed = standby->observe_until_us > 0;
     const bool may_be_continuous =
-        catalog->stored_ts > 0 ||
-        !feature_is_on(FEATURE_FOLLOWER_REPORTS, catalog->cluster_version);
+        catalog->stored_ts > 0 || catalog->cluster_version < BACKUP_STORED_TS_CLUSTER_VERSION;
     if (standby->config.replaces_primary || has_observed || !may_be_continuous) return false;
     if (primary_has_given_way(catalog)) return false;
     const uint64_t needed_us = next_gap_us_max(catalog) + beats_us(standby, SLACK_BEATS);

@@ -9,8 +9,7 @@ bool backup_first_copy_must_shut(const struct backup_standby *standby) {
     const struct backup_call *call = &standby->call;
     return !promotes(standby) && !standby->is_shut && call->role.role == CLUSTER_PRIMARY &&
            call->role.promoted_ts == 0 &&
-           (call->facts.restore_id == 0 || call->facts.restore_id == CONTROL_RESTORE_AWAITED) &&
-           feature_is_on(FEATURE_CLOSED_SITES, call->facts.cluster_version);
+           (call->facts.restore_id == 0 || call->facts.restore_id == CONTROL_RESTORE_AWAITED);
 }
 
 /* An empty primary was taken for the standby, and has been closed. */

@@ -30,11 +30,9 @@ enum step backup_outdated_step(struct backup_standby *standby) {
     struct backup_restoring *state = &standby->state;
     struct backup_call *call = &standby->call;
     const uint64_t until_us = standby->advanced_us + standby->config.beat_us;
-    struct control_request request = {.op = CONTROL_ROLE};
-    if (feature_is_on(FEATURE_FOLLOWER_REPORTS, call->facts.cluster_version)) {
-        request.follower = backup_pace_report(&standby->pace, state->now_us);
-        request.follower.stall = slice_from_buf(&state->error);
-    }
+    struct control_request request = {
+        .op = CONTROL_ROLE, .follower = backup_pace_report(&standby->pace, state->now_us)};
+    request.follower.stall = slice_from_buf(&state->error);
     if (!backup_call_ask(call, &request)) return OUTDATED;
     if (state->now_us >= until_us) return ASK;
     backup_restoring_wait(state, until_us, slice_from_buf(&state->error));

@@ -22,11 +22,8 @@ static uint64_t promotion_id(const struct backup_standby *standby) {
 static const char *obstacle(const struct backup_standby *standby) {
     const struct backup_call *call = &standby->call;
     if (is_drilled(call) == standby->config.is_drill) return NULL;
-    if (standby->config.is_drill) {
-        if (!feature_is_on(FEATURE_DRILLS, call->facts.cluster_version))
-            return "a drill needs cluster version 9 at this cluster; finalize its upgrade first";
+    if (standby->config.is_drill)
         return is_promoted(call) || is_being_promoted(call) ? REAL_PROMOTION_TEXT : NULL;
-    }
     if (is_promoted(call))
         return "this cluster has left its pair for a drill, and may have test writes. To take "
                "over, promote another standby, or restore the backup into an empty cluster";
@@ -96,8 +93,7 @@ enum step backup_promotion_close_backup(struct backup_standby *standby) {
  * those of one that was reopened by force, unless the operator vouches for the switch. */
 static bool is_seamless(struct backup_standby *standby) {
     return standby->own.is_planned && standby->config.needs_switch &&
-           feature_is_on(FEATURE_SEAMLESS_SWITCHES, catalog_of(standby)->cluster_version) &&
-           feature_is_on(FEATURE_SEAMLESS_SWITCHES, standby->call.facts.cluster_version);
+           catalog_of(standby)->cluster_version >= BACKUP_SEAMLESS_CLUSTER_VERSION;
 }
 
 enum step backup_promotion_close(struct backup_standby *standby) {

@@ -48,8 +48,6 @@ static struct slice stall_of(const struct backup_standby *standby) {
 
 /* It borrows until the next turn. */
 static struct follower_report own_report(const struct backup_standby *standby) {
-    if (!feature_is_on(FEATURE_FOLLOWER_REPORTS, standby->call.facts.cluster_version))
-        return (struct follower_report){0};
     const uint64_t now_us = standby->state.now_us;
     struct follower_report report = backup_pace_report(&standby->pace, now_us);
     if (now_us - standby->advanced_us > (uint64_t)standby->config.beat_us * STALLED_BEATS_MIN)

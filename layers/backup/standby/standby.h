@@ -72,7 +72,7 @@ struct backup_standby_report {
     bool is_closed_by_hand;  /* only placement names the successor, so the backup tells nothing */
     uint64_t lacks_after_ts; /* the backup lacks the writes after this; 0: it has all */
     const char *stranded_feeds; /* that end with a switch, as "a, b"; NULL: no feed does */
-    bool continues_history;     /* feeds and watches go on after this switch or promotion */
+    bool continues_history;     /* feeds and watches go on after this promotion */
     uint64_t cluster_id;
     /* ---- when it is over ---- */
     bool has_stopped;   /* the standby cannot go on, and its status says why */

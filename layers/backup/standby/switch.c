@@ -37,12 +37,9 @@ static enum step step_ask(struct backup_standby *standby) {
     standby->own = call->role;
     standby->report.is_demoted = call->role.role == CLUSTER_DEMOTED;
     if (!standby->report.is_demoted) standby->own.owner = call->facts.now_ts;
-    standby->report.continues_history =
-        feature_is_on(FEATURE_SEAMLESS_SWITCHES, call->facts.cluster_version);
     if (standby->state.config.archive) return OPEN;
     if (standby->config.successor) return begin_closing(standby);
-    standby->report.overrides = call->successor && call->role.backup_id != CONTROL_UNNAMED_BACKUP &&
-                                feature_is_on(FEATURE_DRILLS, call->facts.cluster_version);
+    standby->report.overrides = call->successor && call->role.backup_id != CONTROL_UNNAMED_BACKUP;
     return standby->report.is_demoted ? REINSTATE : OVER;
 }
 
@@ -114,7 +111,7 @@ static bool is_stranded(const struct backup_standby *standby, const struct histo
     if (hold->kind != HISTORY_HOLD_FEED || history_hold_is_dropped_feed(hold) ||
         hold->ts < standby->call.facts.permitted_ts)
         return false;
-    return !standby->report.continues_history || hold->ts < standby->roll_call.kept_ts;
+    return hold->ts < standby->roll_call.kept_ts;
 }
 
 static void name_stranded_feeds(struct backup_standby *standby) {
@@ -132,13 +129,11 @@ static void name_stranded_feeds(struct backup_standby *standby) {
     standby->report.stranded_feeds = names->len > 0 ? buf_text(names) : NULL;
 }
 
-/* Before cluster version 8 every feed ends, and released scripts expect the switch to go on. */
 static enum step step_feeds(struct backup_standby *standby) {
     if (!has_asked(standby, (struct control_request){.op = CONTROL_LIST})) return FEEDS;
     name_stranded_feeds(standby);
     const struct backup_standby_report *report = &standby->report;
-    if (!report->stranded_feeds || !report->continues_history || standby->config.abandons_feeds)
-        return DEMOTE;
+    if (!report->stranded_feeds || standby->config.abandons_feeds) return DEMOTE;
     backup_restoring_fail(&standby->state, STATUS_COMPACTED,
                           "the standby lacks the history that these feeds still need: %.700s. Let "
                           "them catch up, or add --abandon-feeds, after which they must begin "
@@ -190,26 +185,20 @@ static enum step step_reinstate(struct backup_standby *standby) {
  * from the next one, which has a new owner. */
 static bool passed_for_closing_by_hand(const struct backup_standby *standby) {
     return !standby->report.last_ts && standby->own.backup_id != CONTROL_UNNAMED_BACKUP &&
-           standby->call.role.backup_id == CONTROL_UNNAMED_BACKUP &&
-           feature_is_on(FEATURE_DRILLS, standby->call.facts.cluster_version);
+           standby->call.role.backup_id == CONTROL_UNNAMED_BACKUP;
 }
 
 static enum step step_replace(struct backup_standby *standby) {
     struct backup_call *call = &standby->call;
     const struct control_request demote = {
         .op = CONTROL_DEMOTE, .successor = standby->report.successor, .role = standby->own};
-    /* Such a cluster cannot note its successor, and is closed already. */
-    const bool is_done = standby->report.is_demoted &&
-                         !feature_is_on(FEATURE_CLOSED_SITES, call->facts.cluster_version);
-    if (!is_done) {
-        if (!backup_call_ask(call, &demote)) return REPLACE;
-        if (call->status == STATUS_MISMATCH) return ASK;
-        standby->report.is_overridden = call->status == STATUS_EXISTS;
-        if (!backup_call_succeeded(call)) return REPLACE;
-        /* It may have been open since this run asked. */
-        if (standby->report.last_ts && call->role.owner != standby->own.owner) return ASK;
-        if (passed_for_closing_by_hand(standby)) return ASK;
-    }
+    if (!backup_call_ask(call, &demote)) return REPLACE;
+    if (call->status == STATUS_MISMATCH) return ASK;
+    standby->report.is_overridden = call->status == STATUS_EXISTS;
+    if (!backup_call_succeeded(call)) return REPLACE;
+    /* It may have been open since this run asked. */
+    if (standby->report.last_ts && call->role.owner != standby->own.owner) return ASK;
+    if (passed_for_closing_by_hand(standby)) return ASK;
     standby->report.is_demoted = true;
     if (standby->config.task == BACKUP_CANCEL_SWITCH)
         return refuse(standby, STATUS_LOCKED,

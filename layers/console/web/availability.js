@@ -7,9 +7,8 @@ import { linkTo } from "./route.js";
 import { badge, card, key, nodeColour, rangeLink, table } from "./widgets.js";
 
 /**
- * An older leader of placement tells neither `live` nor `availability`.
  * @typedef {{id: number, start: string, end: string, nodes: number[], roles: string[],
- *   live?: boolean[], availability?: string}} Range
+ *   live: boolean[], availability: string}} Range
  * @typedef {{no_majority: number, no_leader: number, unavailable: Range[]}} Availability
  */
 
@@ -27,7 +26,7 @@ const doNamesFit = (nodes) => nodes.map(nodeWord).join().length <= NAMES_LENGTH_
 
 /** @param {Range} range */
 export const replicas = ({ nodes, roles, live }) => h("span.replicas", nodes.map((id, i) => {
-  const dead = live?.[i] === false;
+  const dead = !live[i];
   const label = [`node ${nodeWord(id)}`, roles[i], dead && "dead"].filter(Boolean).join(", ");
   return h(dead ? "span.dead" : "span", {
     title: label,
@@ -42,7 +41,7 @@ export const replicas = ({ nodes, roles, live }) => h("span.replicas", nodes.map
  * Nothing for a range that has a leader and all its replicas.
  * @param {Range} range
  */
-export function shortfall({ availability = "" }) {
+export function shortfall({ availability }) {
   const state = STATES[availability];
   return state && [badge(state[0], format.sentence(availability)), h("small", state[1])];
 }

@@ -167,7 +167,6 @@ function picture(plot, kind, redraw) {
 const scale = ({ most }) => h("div.ramp", "0", h("span", { style: { background: gradient } }),
   `${format.rate(most)}/s`);
 
-// An older leader of placement tells no range.
 const whereabouts = ({ range, ranges, leader_node: leader, isolated }) => range > 0 && h("small",
   rangeLink(range), ", ", leader ? ["led by ", nodeLink(leader)] : badge("bad", "No leader"),
   ranges > 1 && ` (the busiest of ${format.count(ranges)})`, isolated && ", isolated");

@@ -11,7 +11,6 @@ const LINES_MAX = 48; // More would hide the load, so then only the hot keys' ra
 const LABEL_GAP = 0.034;
 
 /**
- * An older leader of placement tells nothing of ranges.
  * @typedef {{hot: boolean, begins_range?: boolean, ranges?: number, range?: number,
  *   leader_node?: number}} Row
  * @typedef {{rows: Row[], hottest: {row: number}[]}} HeatMap

@@ -6,7 +6,6 @@ import { readable } from "./text.js";
 let names = new Map();
 
 /**
- * An older leader of placement tells no names.
  * @param {{node_names?: {id: number, name: string}[]}} overview
  */
 export function learnNames({ node_names: list = [] }) {

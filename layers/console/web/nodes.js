@@ -21,7 +21,6 @@ function state(node) {
   return [
     node.state === "up" ? badge("good", "Up") : badge("info", format.sentence(node.state)),
     node.activity?.insecure && h("small", "accepts plaintext"),
-    node.answers && !node.activity && h("small", "too old to report its load"),
   ];
 }
 

@@ -45,7 +45,6 @@ function health({ healthy, findings, problems, notes = [] }) {
     notes.map(finding)));
 }
 
-// An older leader of placement does not tell it.
 const survives = ({ survival }) => survival && card("What the cluster survives", null,
   h("ul.survival", h("li", h("strong", format.sentence(survival.summary))),
     survival.risks.map((risk) => h("li", badge("warn", "At risk"), " ", format.sentence(risk)))));
@@ -82,7 +81,7 @@ function rangesNote({ ranges_without_leader: unled, ranges_under_replicated: und
   return [`replication factor ${cluster.replication_factor}`];
 }
 
-// Older servers do not time their clients, and a client with its own router is not timed.
+// A client with its own router is not timed.
 function writeLatency(load) {
   if (load?.client_write_p99_us == null) {
     return ["Leaders' write p99", format.micros(load?.write_p99_us),

@@ -32,10 +32,7 @@ static uint32_t part_weight(const struct etcd_job *job) {
 /* ---- the scan ---- */
 
 void etcd_deletion_begin(struct etcd_job *job, struct etcd_read *read) {
-    struct etcd_deletion *deletion = &job->attempt.deletion;
-    deletion->is_unweighed |= !router_has(job->call.caller.router, FEATURE_FENCES);
-    if (deletion->is_unweighed) return;
-    deletion->intervals++;
+    job->attempt.deletion.intervals++;
     read->weighs = true;
     read->rows_max = SIZE_MAX;
 }

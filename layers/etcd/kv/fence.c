@@ -56,7 +56,6 @@ static void on_settled(void *ctx) {
 bool etcd_fence_raise(struct etcd_job *job, etcd_job_fn *then) {
     const struct etcd_caller *caller = &job->call.caller;
     job->has_tried_fence = true;
-    if (!router_has(caller->router, FEATURE_FENCES)) return false;
     const struct plan plan = make_plan(job);
     if (plan.command.guard_count == 0 || (job->fence.call && plan.hash == job->fence_hash))
         return false;

@@ -51,7 +51,6 @@ struct etcd_deletion {
     uint64_t weight; /* of all keys */
     size_t event_bytes;
     bool wants_fence;
-    bool is_unweighed;   /* the cluster version did not allow that, or was not known yet */
     struct slice excess; /* the first key that does not fit into the revision; empty: none */
     struct slice rest;   /* the same, once it begins the next portion */
     struct slice *cuts;  /* where the write's parts begin */
@@ -198,7 +197,7 @@ void etcd_step_answer(struct etcd_job *job, struct etcd_step *step);
 
 /* ---- deletion.c ---- */
 
-/* Before the read of an interval to delete. From cluster version 6, that read weighs its rows. */
+/* Before the read of an interval to delete. That read weighs its rows. */
 void etcd_deletion_begin(struct etcd_job *job, struct etcd_read *read);
 /* For each row of such a read. False: its event does not fit, and the row is not kept. */
 bool etcd_deletion_admit(struct etcd_job *job, const struct range_row *row);

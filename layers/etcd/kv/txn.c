@@ -129,8 +129,7 @@ static void commit(struct etcd_job *job) {
     }
     etcd_fence_pass(job, &command);
     if (!refusal && !etcd_deletion_cut(job, &command))
-        refusal = "one write has at most 10000 compares and operations, and before cluster version "
-                  "6 each deleted key is one; name fewer keys";
+        refusal = "one write has at most 10000 compares and operations; name fewer keys";
     if (refusal)
         etcd_job_fail(job, ETCD_INVALID_ARGUMENT, refusal);
     else if (command.op_count == 0)
@@ -167,8 +166,6 @@ static bool follow_deletion(struct etcd_job *job) {
     const char *refusal = deletion->excess.len > 0 ? etcd_deletion_take_portion(job) : NULL;
     if (refusal)
         etcd_job_fail(job, ETCD_INVALID_ARGUMENT, refusal);
-    else if (deletion->is_unweighed && router_has(job->call.caller.router, FEATURE_FENCES))
-        begin_now(job);
     else if (!deletion->wants_fence)
         return false;
     else if (!etcd_fence_raise(job, begin_now))

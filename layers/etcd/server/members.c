@@ -14,7 +14,6 @@
 
 #define WAITING_MAX 1024U
 #define WAIT_US (PLACEMENT_GATEWAYS_GATHER_US + PLACEMENT_GATEWAY_REPORT_US)
-#define VERSION_POLL_US 50000U /* until the router knows the cluster version */
 
 struct waiting {
     struct list_node node;
@@ -148,17 +147,8 @@ static void refuse(struct gateway_call *call) {
 
 /* ---- waiting for the first list ---- */
 
-static bool may_report(const struct gateway_members *members) {
-    return router_has(members->gateway->backend.router, FEATURE_GATEWAY_REPORTS);
-}
-
-/* The cluster version comes with the range map. Below version 6 a gateway names only itself. */
-static bool stands_alone(const struct gateway_members *members) {
-    return router_runtime_mapped(members->gateway->config.runtime) && !may_report(members);
-}
-
 static bool can_answer(const struct gateway_members *members) {
-    return members->known.len > 0 || stands_alone(members);
+    return members->known.len > 0;
 }
 
 static void end_waits(struct gateway_members *members, uint64_t now_us) {
@@ -215,11 +205,9 @@ static void tick(struct rpc_timer *timer) {
     struct gateway_members *members = CONTAINER_OF(timer, struct gateway_members, timer);
     const struct gateway_config *config = &members->gateway->config;
     uint64_t now_us = rpc_loop_now_us(config->loop);
-    bool knows_version = may_report(members) || stands_alone(members);
-    rpc_timer_start(config->loop, timer,
-                    now_us + (knows_version ? PLACEMENT_GATEWAY_REPORT_US : VERSION_POLL_US));
+    rpc_timer_start(config->loop, timer, now_us + PLACEMENT_GATEWAY_REPORT_US);
     end_waits(members, now_us);
-    if (!may_report(members) || members->reporting) return;
+    if (members->reporting) return;
     members->reporting = true;
     rpc_gateway_report_send(
         router_runtime_placement(config->runtime),

@@ -77,9 +77,8 @@ static void add_history(struct ledger_call *call, uint8_t what, uint64_t place) 
         .row = LEDGER_ROW_CHANGE, .account = call->request->id, .place = place};
     const struct ledger_change_record change = {
         .what = what, .id = call->request->change_id, .user = call->env.user, .terms = run->terms};
-    if (feature_is_on(FEATURE_ACCOUNT_CHANGES, call->env.cluster_version))
-        add_op(run, ledger_op_on(TXN_OP_INSERT, ledger_call_key(call, key),
-                                 ledger_change_encode(&call->arena, &change)));
+    add_op(run, ledger_op_on(TXN_OP_INSERT, ledger_call_key(call, key),
+                             ledger_change_encode(&call->arena, &change)));
 }
 
 static void answer_written(struct ledger_call *call) {
@@ -180,8 +179,7 @@ static void look_for_entry(struct ledger_call *call) {
 
 void ledger_open_begin(struct ledger_call *call) {
     run_new(call);
-    if (ledger_catalog_is_on(call->env.cluster_version) &&
-        !ledger_memory_has_entry(call->env.memory, call->request->ledger))
+    if (!ledger_memory_has_entry(call->env.memory, call->request->ledger))
         look_for_entry(call);
     else
         write_opening(call, false);
@@ -348,15 +346,14 @@ static uint32_t own_rows(const struct ledger_call *call) {
 }
 
 static bool reads_entry(const struct ledger_call *call) {
-    return (call->request->change.seals || call->passes_pause) &&
-           ledger_catalog_is_on(call->env.cluster_version);
+    return call->request->change.seals || call->passes_pause;
 }
 
 /* False: the call is answered. */
 static bool passes_imports(struct ledger_call *call, const struct ledger_terms *before,
                            const struct range_row *rows) {
-    return !call->request->change.seals || !reads_entry(call) ||
-           before->state != LEDGER_IMPORTING || ledger_call_may_seal(call, &rows[own_rows(call)]);
+    return !call->request->change.seals || before->state != LEDGER_IMPORTING ||
+           ledger_call_may_seal(call, &rows[own_rows(call)]);
 }
 
 static void decline_seal(struct ledger_call *call, enum ledger_cause cause, const char *where) {

@@ -225,13 +225,12 @@ static bool passes_unfinished(struct ledger_call *call, const struct ledger_impo
 
 static void judge_all(struct ledger_call *call, const struct range_row *rows) {
     struct run *run = call->state;
-    struct ledger_imports imports;
+    struct ledger_imports imports = {0};
     bool is_refused = false;
     run->command.guard_count = run->command.op_count = 0;
-    if (!ledger_call_take_imports(call, run->entry_row > 0 ? &rows[run->entry_row] : NULL,
-                                  &imports) ||
-        !take_accounts(call, rows))
+    if (run->entry_row > 0 && !ledger_call_take_imports(call, &rows[run->entry_row], &imports))
         return;
+    if (!take_accounts(call, rows)) return;
     for (uint32_t i = 0; i < call->request->transfer_count; i++) {
         if (!judge_item(call, i, rows)) return;
         is_refused |= run->outcomes[i].result != LEDGER_DONE;
@@ -328,7 +327,7 @@ static void list_keys(struct ledger_call *call) {
         run->keys[run->key_count++] = ledger_transfer_key(
             call, LEDGER_ROW_RECORD, ledger_hash(&call->arena, item->asked->id));
     }
-    if (run->key_count > 0 && ledger_catalog_is_on(call->env.cluster_version)) {
+    if (run->key_count > 0) {
         run->entry_row = run->key_count++;
         run->keys[run->entry_row] = ledger_catalog_key(&call->arena, call->request->ledger);
     }

@@ -62,10 +62,7 @@ static void on_entry(struct ledger_call *call, const struct router_reply *reply)
 
 static void on_empty_directory(struct ledger_call *call) {
     const struct slice key = ledger_catalog_key(&call->arena, call->request->ledger);
-    if (ledger_catalog_is_on(call->env.cluster_version))
-        ledger_call_get(call, call->as_of, &key, 1, on_entry);
-    else
-        await_accounts(call);
+    ledger_call_get(call, call->as_of, &key, 1, on_entry);
 }
 
 static void on_terms(struct ledger_call *call, const struct router_reply *reply) {

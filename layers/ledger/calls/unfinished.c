@@ -24,12 +24,7 @@ void ledger_call_await_import(struct ledger_call *call, const struct ledger_impo
 static bool take_entry(struct ledger_call *call, const struct range_row *row,
                        struct ledger_catalog_entry *ret_entry, struct ledger_imports *ret_imports) {
     const uint64_t draft = call->request->draft;
-    if (!row && draft > 0) {
-        fail_for_now(call, SLICE_LITERAL("this server does not know of cluster version 10 yet"));
-        return false;
-    }
-    if (!ledger_imports_read(&call->arena, row ? row->value : SLICE_EMPTY, row ? row->version : 0,
-                             ret_entry, ret_imports)) {
+    if (!ledger_imports_read(&call->arena, row->value, row->version, ret_entry, ret_imports)) {
         ledger_call_damaged(call, "catalog entry of", call->request->ledger);
         return false;
     }
@@ -131,10 +126,7 @@ static void read_entry(struct ledger_call *call) {
 }
 
 void ledger_traces_begin(struct ledger_call *call) {
-    struct ledger_imports imports;
-    if (!ledger_catalog_is_on(call->env.cluster_version)) {
-        if (ledger_call_take_imports(call, NULL, &imports)) ledger_call_answer(call, LEDGER_DONE);
-    } else if (call->request->dry_run) { /* it is answered also while the ledger is paused */
+    if (call->request->dry_run) { /* it is answered also while the ledger is paused */
         struct slice *key = arena_alloc(&call->arena, sizeof(*key));
         *key = ledger_catalog_key(&call->arena, call->request->ledger);
         ledger_call_peek(call, key, 1, on_peeked);

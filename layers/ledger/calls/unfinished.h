@@ -8,7 +8,7 @@
 #include "layers/ledger/calls/call.h"
 #include "layers/ledger/rows/imports.h"
 
-/* These take the entry's row, or NULL before cluster version 10. False: the call is answered. */
+/* These take the entry's row. False: the call is answered. */
 
 /* The draft that the request names must be the ledger's. */
 bool ledger_call_take_imports(struct ledger_call *call, const struct range_row *row,

@@ -104,10 +104,6 @@ static bool adjusts(const struct ledger_transfer *transfer) {
     return transfer->kind == LEDGER_PENDING && transfer->of.len > 0;
 }
 
-bool ledger_needs_card_payments(const struct ledger_transfer *transfer) {
-    return options_of(transfer) != 0 || adjusts(transfer);
-}
-
 static bool validate_options(const struct ledger_transfer *transfer, struct buf *error) {
     if (transfer->forced && transfer->kind == LEDGER_PENDING)
         return REJECT(error, "only a transfer, a posting or a reversal can be forced");

@@ -18,7 +18,5 @@ bool ledger_validate_balance(const struct ledger_leg *legs, const struct ledger_
 /* What tells a repeat from other content. The order of the legs and an import's date are no part.
  */
 void ledger_digest(const struct ledger_transfer *transfer, uint8_t ret_digest[LEDGER_DIGEST_BYTES]);
-/* It has a form that came with FEATURE_CARD_PAYMENTS. */
-bool ledger_needs_card_payments(const struct ledger_transfer *transfer);
 
 #endif

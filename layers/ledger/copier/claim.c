@@ -9,7 +9,6 @@
 /* A plain pause, or a recovery's, must work when the entry's range does not. */
 static bool consults_entry(const struct ledger_claim *claim) {
     const struct ledger_copier_config *config = &claim->link->config;
-    if (!ledger_catalog_is_on(config->cluster_version)) return false;
     if (config->task == LEDGER_TASK_PAUSE) return config->may_be_empty && !config->marks_torn;
     return config->task != LEDGER_TASK_DISCARD;
 }
@@ -108,10 +107,9 @@ static struct txn_guard own_marker(const struct ledger_claim *claim) {
         .kind = TXN_GUARD_VERSION, .key = claim->span.start, .version = claim->version};
 }
 
-/* A load's marker stays as release 0.6.0 reads it, since that waits for loads. */
-static bool promises_renewals(const struct ledger_claim *claim, enum ledger_marker_kind kind) {
-    return claim->link->config.cluster_version >= LEDGER_MARKER_RENEWED_CLUSTER_VERSION &&
-           kind != LEDGER_MARKER_PAUSED && kind != LEDGER_MARKER_LOAD &&
+/* A load's marker is renewed without saying so (rows/marker.h). */
+static bool promises_renewals(enum ledger_marker_kind kind) {
+    return kind != LEDGER_MARKER_PAUSED && kind != LEDGER_MARKER_LOAD &&
            kind != LEDGER_MARKER_UNKNOWN;
 }
 
@@ -120,7 +118,7 @@ static bool is_torn(const struct ledger_claim *claim, enum ledger_marker_kind ki
     const struct ledger_copier_config *config = &claim->link->config;
     if (!ledger_marker_leaves_whole(kind) && kind != LEDGER_MARKER_DISCARD) return false;
     if (claim->regains_tear && kind == LEDGER_MARKER_PAUSED) return true;
-    if (config->marks_torn) return config->cluster_version >= LEDGER_MARKER_TORN_CLUSTER_VERSION;
+    if (config->marks_torn) return true;
     return claim->version > 0 ? claim->written.is_torn : claim->found.is_torn;
 }
 
@@ -153,7 +151,7 @@ static bool write_marker(struct ledger_claim *claim, struct txn_guard guard,
     struct txn_guard guards[2] = {guard};
     struct txn_op ops[2] = {{.kind = opens ? TXN_OP_DELETE : TXN_OP_PUT, .key = claim->span.start}};
     struct txn_command command = {.guard_count = 1, .guards = guards, .op_count = 1, .ops = ops};
-    marker.is_renewed = promises_renewals(claim, marker.kind);
+    marker.is_renewed = promises_renewals(marker.kind);
     marker.is_torn = is_torn(claim, marker.kind);
     if (!opens) ops->value = ledger_marker_encode(&scratch, &marker);
     const bool has_traces = traces && consults_entry(claim);
@@ -262,8 +260,8 @@ bool ledger_claim_make_room(struct ledger_claim *claim) {
            ledger_claim_flush(claim);
 }
 
-/* Terms that cannot be read pass no guard as they are. A server of release 0.5.0 may still change
- * terms that it has read before the pause, so their version is guarded. */
+/* Terms that cannot be read pass no guard as they are. The version is guarded, so that the stamp
+ * never undoes a change. */
 void ledger_claim_stamp(struct ledger_claim *claim, const struct range_row *row) {
     struct txn_command *batch = &claim->batch;
     struct ledger_terms terms;

@@ -38,7 +38,7 @@ struct ledger_source {
 struct ledger_copier_config {
     enum ledger_task task;
     struct router_port port;
-    uint32_t cluster_version;
+    uint32_t cluster_version; /* DROP: it decides what the traces say */
     uint64_t entropy[2];
 
     struct ledger_source source;

@@ -7,7 +7,6 @@ static bool read_imports(struct ledger_copier *copier, struct ledger_job *job, u
     struct ledger_copier_imports *read = &copier->imports;
     struct ledger_link *link = copier->link;
     struct buf text = {0};
-    if (!ledger_catalog_is_on(link->config.cluster_version)) return true;
     arena_reset(&read->arena);
     const struct slice key = ledger_catalog_key(&read->arena, job->claim.ledger);
     const struct router_request get = {
@@ -58,7 +57,6 @@ static void change_entry(struct ledger_copier *copier, const struct ledger_job *
 
 enum ledger_step ledger_step_next_draft(struct ledger_copier *copier, struct ledger_job *job) {
     struct ledger_copier_imports *read = &copier->imports;
-    if (!ledger_catalog_is_on(copier->link->config.cluster_version)) return LEDGER_STEP_NEXT;
     if (ledger_step_begins(copier)) read->is_changed = false;
     if (!read->is_changed) {
         const struct ledger_imports judged = read->imports;

@@ -215,7 +215,6 @@ static void note_drop(struct ledger_copier *copier, struct ledger_job *job) {
 static enum ledger_step tally(struct ledger_copier *copier, struct ledger_job *job) {
     const struct range_row *row;
     if (!leaves_trace(job)) return LEDGER_STEP_ERASE;
-    if (!ledger_catalog_is_on(copier->link->config.cluster_version)) return LEDGER_STEP_NEXT;
     if (ledger_step_begins(copier)) {
         ledger_step_open_rows(copier, job);
         copier->drop = (struct ledger_drop){0};

@@ -77,15 +77,14 @@ static void ignore_reply(void *ctx, const struct router_reply *reply) {
     /* The pager repeats what has failed. */
 }
 
-void ledger_tears_search(struct ledger_tears *tears, struct router_port port,
-                         uint32_t cluster_version) {
+void ledger_tears_search(struct ledger_tears *tears, struct router_port port) {
     router_pager_done(&tears->pager);
     tears->pager = (struct router_pager){
         .config = {
             .port = port, .timeout_us = TIMEOUT_US, .retry_us = RETRY_US, .polled = ignore_reply}};
     tears->searched = 0;
     tears->is_cursor_open = false;
-    tears->reads_catalog = ledger_catalog_is_on(cluster_version) && !tears->lacks_catalog;
+    tears->reads_catalog = !tears->lacks_catalog;
 }
 
 /* One row names its ledger, so the next page begins behind the last ledger. */

@@ -44,8 +44,7 @@ void ledger_tears_add_loss(struct ledger_tears *tears, struct ledger_loss loss);
 /* A range has begun at this key, which may name a ledger. */
 void ledger_tears_add_bound(struct ledger_tears *tears, struct slice key);
 /* Begins a search, or begins it anew. It keeps the ledgers that are known. */
-void ledger_tears_search(struct ledger_tears *tears, struct router_port port,
-                         uint32_t cluster_version);
+void ledger_tears_search(struct ledger_tears *tears, struct router_port port);
 /* True: the search has ended. Failed reads are repeated without limit. */
 bool ledger_tears_poll(struct ledger_tears *tears);
 /* Whether no other ledger can be torn. */

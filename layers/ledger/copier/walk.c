@@ -80,16 +80,6 @@ static void decode_key(struct ledger_pair *pair) {
          pair->key.row != LEDGER_ROW_HELD);
 }
 
-static bool needs_version_9(const struct ledger_pair *pair) {
-    struct ledger_record record;
-    if (!pair->wanted || pair->is_foreign) return false;
-    if (pair->key.row == LEDGER_ROW_CHANGE || pair->key.row == LEDGER_ROW_DECISION) return true;
-    return pair->key.row == LEDGER_ROW_RECORD &&
-           ledger_record_decode(pair->scratch, pair->wanted->value, 0, &record) &&
-           (record.user.len > 0 || record.redacted || record.forced || record.keep_open ||
-            record.may_exceed || ledger_is_adjustment(&record));
-}
-
 enum ledger_read ledger_walk_next(struct ledger_walk *walk, struct ledger_pair *ret_pair) {
     struct ledger_link *link = walk->claim->link;
     struct ledger_pair pair = {.scratch = &walk->scratch};
@@ -112,12 +102,6 @@ enum ledger_read ledger_walk_next(struct ledger_walk *walk, struct ledger_pair *
     arena_reset(&walk->scratch);
     take_wanted(walk, &pair);
     decode_key(&pair);
-    if (!feature_is_on(FEATURE_ACCOUNT_CHANGES, link->config.cluster_version) &&
-        needs_version_9(&pair)) {
-        ledger_link_fail(link, SLICE_LITERAL("the source has a ledger with rows of cluster version "
-                                             "9; finish this cluster's upgrade first"));
-        return LEDGER_READ_WAIT;
-    }
     *ret_pair = pair;
     return LEDGER_READ_ROW;
 }

@@ -6,7 +6,7 @@
  *    later run where to go on.
  * 3. It changes a ledger only through LEDGER_ARCHIVE, and so never one that is paused.
  *
- * Since cluster version 8. Threads: one. */
+ * Threads: one. */
 #ifndef FLOTILLA_LEDGER_JOBS_ARCHIVER_H
 #define FLOTILLA_LEDGER_JOBS_ARCHIVER_H
 

@@ -106,7 +106,7 @@ struct ledger_expirer {
     uint32_t surveys, open; /* under way; the latter with the visits */
     bool has_due_surveys;
     struct ledger_cataloguer *cataloguer;
-    bool has_catalog; /* the cluster has one, and takes writes */
+    bool may_write; /* placement has answered, and the cluster takes writes */
     uint64_t restore_phase;
     uint64_t look_us;
     uint64_t sent_us;            /* when a visit or a page of a survey last began */
@@ -367,7 +367,7 @@ static void take_survey_page(struct led_range *range, const struct router_reply 
             is_marker(row->key, name))
             continue;
         ledger = name;
-        if (range->expirer->has_catalog) ledger_cataloguer_add(range->expirer->cataloguer, ledger);
+        if (range->expirer->may_write) ledger_cataloguer_add(range->expirer->cataloguer, ledger);
         if (row->version <= survey->known_ts) continue;
         struct section *section = section_of(range, ledger);
         section->first_ms = 0;
@@ -447,7 +447,7 @@ static void take_notice(void *ctx, const struct range_deadline_notice *notice) {
     arena_reset(&expirer->scratch);
     if (slice_has_prefix(notice->first_key,
                          ledger_section(&expirer->scratch, ledger, LEDGER_ROW_DIRECTORY))) {
-        if (expirer->has_catalog) ledger_cataloguer_add(expirer->cataloguer, ledger);
+        if (expirer->may_write) ledger_cataloguer_add(expirer->cataloguer, ledger);
         return;
     }
     if (!range) return;
@@ -517,17 +517,16 @@ static bool follow_wall_clock(struct ledger_expirer *expirer) {
 /* A restore and a standby's follower write rows without notice. Both end with a new phase. */
 static void look(struct ledger_expirer *expirer, struct range_store *store) {
     const uint64_t restore_phase = range_store_restore_phase(store);
-    const bool had_catalog = expirer->has_catalog;
-    expirer->has_catalog =
-        ledger_catalog_is_on(range_store_version(store)) && range_store_takes_writes(store);
+    const bool could_write = expirer->may_write;
+    expirer->may_write =
+        range_store_version(store) != CLUSTER_VERSION_UNKNOWN && range_store_takes_writes(store);
     const bool knows_all = range_deadlines_take(store, take_notice, expirer) &&
                            restore_phase == expirer->restore_phase &&
-                           had_catalog == expirer->has_catalog;
+                           could_write == expirer->may_write;
     expirer->restore_phase = restore_phase;
     LIST_FOR_EACH (link, &expirer->ranges)
         CONTAINER_OF(link, struct led_range, link)->is_led = false;
-    if (range_store_has(store, FEATURE_ACCOUNTS) && range_store_takes_writes(store))
-        range_store_status(store, take_status, expirer);
+    if (expirer->may_write) range_store_status(store, take_status, expirer);
     const bool has_stepped = follow_wall_clock(expirer);
     LIST_FOR_EACH_SAFE (link, &expirer->ranges) {
         struct led_range *range = CONTAINER_OF(link, struct led_range, link);
@@ -540,7 +539,7 @@ static void look(struct ledger_expirer *expirer, struct range_store *store) {
     expirer->has_due_surveys = true;
     expirer->retries_left = RETRIES_PER_LOOK;
     expirer->look_us = now_us(expirer) + LOOK_US;
-    if (expirer->has_catalog) ledger_cataloguer_begin(expirer->cataloguer);
+    if (expirer->may_write) ledger_cataloguer_begin(expirer->cataloguer);
 }
 
 /* ---- entry points ---- */

@@ -6,7 +6,7 @@
  * 2. No such row is written before the cluster's clock has passed its moment.
  * 3. Whole ledgers are written only by the copier (copier/README.md).
  *
- * Since cluster version 8. Threads: any. */
+ * Threads: any. */
 #ifndef FLOTILLA_LEDGER_ROWS_COPY_H
 #define FLOTILLA_LEDGER_ROWS_COPY_H
 

@@ -33,8 +33,6 @@
 #define LEDGER_MARKER_RENEWAL_US UINT64_C(2000000)
 /* It allows for a slow request, and for the oracle's leap at an election. */
 #define LEDGER_MARKER_ABANDONED_AFTER_MS 20000U
-#define LEDGER_MARKER_RENEWED_CLUSTER_VERSION 10U
-#define LEDGER_MARKER_TORN_CLUSTER_VERSION 10U
 
 enum ledger_marker_kind {
     LEDGER_MARKER_NONE,

@@ -1,4 +1,4 @@
-/* The values of a ledger's rows; keys.h has their keys. Since cluster version 8.
+/* The values of a ledger's rows; keys.h has their keys.
  *
  *   terms   text: currency ‖ decimals ‖ state ‖ floor ‖ ceiling, with a blank between them, such as
  *           "EUR 2 open 0 none". A bound is an amount or "none". The ceiling "counting" is none,

@@ -187,8 +187,6 @@ static bool take_option(struct parser *parser, const char *name, char *value) {
         request->ledger = text_of(parser, value);
     else if (is(name, "id"))
         request->change_id = text_of(parser, value);
-    else if (is(name, "version"))
-        sent->cluster_version = (uint32_t)amount_of(parser, value);
     else if (is(name, "as"))
         sent->user = text_of(parser, value);
     else

@@ -173,9 +173,11 @@ Test(ledger_expirer, ledgers_of_older_servers_get_their_entries) {
     rig_put(SLICE_LITERAL("@ledger:mistyped/"), SLICE_LITERAL("paused"));
     rig_await();
     rig_wait_ms(3000, true);
-    MUST("open ada EUR ledger=after version=9");
+    rig_put(SLICE_LITERAL("@ledger:after/d:ada"), SLICE_EMPTY);
+    rig_await();
     rig_wait_ms(2000, true);
-    MUST("open ada EUR ledger=unseen version=9");
+    rig_put(SLICE_LITERAL("@ledger:unseen/d:ada"), SLICE_EMPTY);
+    rig_await();
     cr_expect(is_remembered("before"));
     cr_expect(is_remembered("after"));
     cr_expect_not(is_remembered("mistyped"));

@@ -36,9 +36,7 @@ static void on_answer(void *ctx, const struct ledger_reply *reply) {
 
 static void delay(const char *slow) {
     struct ledger_request *request = &calls_parse(slow)->sent.request;
-    const struct ledger_env env = {delayed.memory,
-                                   {NULL, submit, rig_port().now_us},
-                                   .cluster_version = CLUSTER_VERSION_NEWEST};
+    const struct ledger_env env = {delayed.memory, {NULL, submit, rig_port().now_us}};
     delayed = (struct delayed){env.memory};
     request->deadline_us = env.port.now_us(NULL) + TIMEOUT_US;
     ledger_submit(&env, request, on_answer, NULL);
@@ -78,7 +76,6 @@ static void expect_books(const char *accounts) {
 
 TestSuite(ledger_steps, .init = set_up, .fini = tear_down);
 
-/* Its first write is the one that a router of 0.5.0 sends. */
 Test(ledger_steps, a_void_returns_a_first_raise_that_has_overtaken_it) {
     cr_expect_eq(overtake("void p", "adjust a of=p ada:-5 bob:5"), LEDGER_DONE);
     expect_books("ada 0, bob 0");
@@ -148,7 +145,6 @@ static void expect_decline_after_repair(const char *slow) {
                                                 .entropy = {1},
                                                 .source = ledger_snapshot_source(&past),
                                                 .may_repair = true,
-                                                .cluster_version = CLUSTER_VERSION_NEWEST,
                                                 .left_out_count = 1,
                                                 .left_out = &id};
     struct ledger_copier *copier = ledger_copier_new(&config);

@@ -1,7 +1,7 @@
 /* A standby's bookmark is an object whose name has its id and its moment (names.h). An older one is
  * removed only when a listing shows a later one, so a prune always finds one, also where listings
- * trail. It contains a newline, and from the standby's cluster version 9 on, a version u32. */
-#include "base/control/features.h"
+ * trail. It contains a newline and a version u32, which standbys below cluster version 9 left out.
+ */
 #include "base/memory.h"
 #include "layers/backup/archive/following/following.h"
 #include "layers/backup/archive/state.h"
@@ -61,7 +61,7 @@ void backup_archive_set_bookmark(struct backup_archive *archive, uint64_t cluste
     *marking = (struct marking){
         .kept = {cluster_id, replaces ? ts : 0}, .removed = {cluster_id}, .lists_again = replaces};
     encode_u8(&marking->contents, '\n');
-    if (feature_is_on(FEATURE_FOLLOWER_VERSIONS, version)) encode_u32(&marking->contents, version);
+    encode_u32(&marking->contents, version);
     backup_archive_begin(archive, (struct backup_operation){cb, ctx, marking, marking_done});
     archive->config.objects->put(archive->config.objects, name.text,
                                  slice_from_buf(&marking->contents), on_changed, archive);

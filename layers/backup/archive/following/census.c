@@ -5,6 +5,8 @@
 #include "layers/backup/archive/following/following.h"
 #include "layers/backup/archive/state.h"
 
+#define UNTOLD_CLUSTER_VERSION 8U /* the last whose bookmarks have no version */
+
 #define BOOKMARK_BYTES 5U
 
 struct counting {
@@ -35,7 +37,7 @@ static void on_read(void *ctx, const struct backup_object_result *result) {
     struct decoder in = decoder_make(result->status == STATUS_OK ? result->bytes : SLICE_EMPTY);
     (void)decode_u8(&in); /* the newline */
     struct backup_census found = {decode_u32(&in), counting->unread[--counting->count].cluster_id};
-    if (found.version == 0) found.version = feature_version(FEATURE_FOLLOWER_VERSIONS) - 1;
+    if (found.version == 0) found.version = UNTOLD_CLUSTER_VERSION;
     if (found.version < counting->census.version) counting->census = found;
     read_next(archive);
 }

@@ -238,7 +238,6 @@ Test(backup_agent, stops_scanning_while_the_target_is_full) {
                        .cut_us = 20000, .full = true, .shares = true, __VA_ARGS__})
 
 static void use_many_ranges(void) {
-    source.cluster_version = 7;
     source.range_keys = 4;
 }
 
@@ -439,7 +438,6 @@ static void rest_for(uint64_t ms) {
 
 /* The interval is 20 ms, and the longest rest twenty of them. */
 Test(backup_agent, rests_while_nothing_is_written_and_wakes_at_the_first_write) {
-    source.cluster_version = 8;
     follow();
     rest_for(2000);
     const uint64_t before = manifests();
@@ -453,7 +451,6 @@ Test(backup_agent, rests_while_nothing_is_written_and_wakes_at_the_first_write) 
 }
 
 Test(backup_agent, a_roll_call_ends_the_rest_once) {
-    source.cluster_version = 8;
     follow();
     rest_for(2000);
     uint64_t last = manifests();
@@ -582,7 +579,6 @@ static void follow_with_second(void) {
 }
 
 Test(backup_agent, a_single_run_takes_its_moment_from_a_resting_continuous_backup) {
-    source.cluster_version = 8;
     follow_with_second();
     rest_for(15000);
     const uint64_t ts = source.last_ts;
@@ -663,7 +659,6 @@ Test(backup_agent, passes_a_damaged_last_manifest_only_if_that_was_an_agents) {
 }
 
 Test(backup_agent, tells_of_an_old_standby_until_that_has_long_been_silent) {
-    source.cluster_version = 8;
     const struct backup_name name =
         backup_bookmark_name((struct backup_bookmark){3, source.last_ts});
     memory_objects_set(store, name.text, SLICE_LITERAL("\n"));

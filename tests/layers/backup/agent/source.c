@@ -96,7 +96,7 @@ static void answer(struct call asked) {
         .status = apply(&request), .text = SLICE_LITERAL("no"), .holds = &source.hold, .digest = 1};
     reply.facts = (struct control_facts){.now_ts = next_ts(),
                                          .cluster_id = 7,
-                                         .cluster_version = source.cluster_version,
+                                         .cluster_version = CLUSTER_VERSION_OLDEST,
                                          .permitted_ts = permitted_ts};
     reply.hold_count = source.hold.generation > 0;
     if (source.users_change) reply.digest = reply.facts.now_ts;
@@ -112,7 +112,6 @@ void source_init(uint64_t seed) {
     source.control = (struct backup_control){call, cancel};
     source.now_us = 1000000000;
     source.history_ms = 50;
-    source.cluster_version = 5;
     source.range_keys = SOURCE_KEYS;
     permitted_ts = 0;
     prng_init(&source.prng, seed);

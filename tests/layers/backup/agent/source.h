@@ -17,7 +17,6 @@ extern struct source {
     struct backup_control control;
     struct prng prng;
     uint64_t now_us, last_ts, history_ms;
-    uint32_t cluster_version;
     uint8_t range_keys; /* of each range that is exported; the three nodes lead them in turn */
     size_t mapped_keys; /* the router knows the ranges of so many */
     size_t exports, most_exports;                  /* open at once */

@@ -13,7 +13,6 @@ static struct {
     struct buf note;
     enum status refusal;
     bool loses_moves, awaits_copies, forgets;
-    uint32_t cluster_version;
     struct control_request request;
     control_done_fn *reply;
     void *reply_ctx;
@@ -60,7 +59,6 @@ static void serve_call(void) {
     if (status == STATUS_OK) apply(&world.request);
     reply(world.reply_ctx, &(struct control_reply){.status = status,
                                                    .facts.now_ts = 20,
-                                                   .facts.cluster_version = world.cluster_version,
                                                    .hold_count = world.hold.generation > 0,
                                                    .holds = &world.hold,
                                                    .awaits_copies = world.awaits_copies});
@@ -245,7 +243,6 @@ Test(feed, a_scan_advances_though_a_page_takes_half_a_minute) {
 
 static void deliver_first_page(void) {
     world.config.definition.scan = true;
-    world.cluster_version = feature_version(FEATURE_LONG_SCANS);
     start();
     answer_scan("b", "b2");
     acknowledge(1, 0);
@@ -325,7 +322,6 @@ Test(feed, a_sink_without_a_stored_offset_has_at_least_a_mark) {
 }
 
 Test(feed, a_sink_that_has_lost_changes_stays_lost_until_it_is_called_new) {
-    world.cluster_version = feature_version(FEATURE_LONG_SCANS);
     world.config.sink->offset = 7;
     start_following();
     commit(11);
@@ -426,7 +422,6 @@ Test(feed, a_takeover_is_noticed_while_the_sink_hangs) {
 
 /* A restored placement would not know it, and its next run would begin at the present. */
 Test(feed, a_new_one_waits_until_the_nodes_know_it) {
-    world.cluster_version = feature_version(FEATURE_RESTORED_PLACEMENT);
     world.awaits_copies = true;
     start();
     pass(4 * MARK_US);
@@ -438,7 +433,6 @@ Test(feed, a_new_one_waits_until_the_nodes_know_it) {
 
 /* An earlier run may have delivered a part of the scan, or changes without a mark. */
 Test(feed, only_the_run_that_created_it_takes_a_forgotten_hold_again) {
-    world.cluster_version = feature_version(FEATURE_RESTORED_PLACEMENT);
     world.forgets = true;
     start();
     pass(4 * MARK_US);
@@ -452,7 +446,6 @@ Test(feed, only_the_run_that_created_it_takes_a_forgotten_hold_again) {
 /* As after an unsafe recovery that was given up. */
 Test(feed, one_that_is_wrongly_marked_as_broken_goes_on_and_loses_the_mark) {
     struct backup_feed_definition marked = world.config.definition;
-    world.cluster_version = CLUSTER_VERSION_NEWEST;
     world.hold.kind = HISTORY_HOLD_FEED;
     start_following();
     backup_feed_definition_break(&marked);

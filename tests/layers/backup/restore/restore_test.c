@@ -158,7 +158,6 @@ static void run_until_some_are_checked(void) {
 
 /* The site has only node 1, and answers for the other replicas. */
 static void stage_at_one_replica(void) {
-    site.facts.cluster_version = CLUSTER_VERSION_NEWEST;
     site.answers_for_peers = true;
 }
 
@@ -225,7 +224,6 @@ Test(backup_restore, reads_few_pieces_at_once_if_one_key_fills_many_bases) {
 
 Test(backup_restore, uses_the_log_if_a_replica_takes_no_table) {
     back_up_letters();
-    site.facts.cluster_version = CLUSTER_VERSION_NEWEST;
     expect_run(STATUS_OK, "");
     expect_state_at(2);
     cr_assert_eq(memory_engine_kept_tables(solo.engine), 0);
@@ -472,11 +470,10 @@ static void kill_before_first_key(void) {
 }
 
 /* The run for moment 2 has stored its record, and no key. The backup has moment 3 as well. */
-static void interrupt_prefix(uint32_t cluster_version) {
+static void interrupt_prefix(void) {
     back_up_letters();
     history['h' - 'a'][3] = PUT;
     back_up(0, KEYS, 2, 3);
-    router_set_cluster_version(site.config.router, cluster_version);
     site.config.prefix = SLICE_LITERAL("h");
     site.config.at = (struct backup_window){2, 2};
     site.config.at_text = AGE;
@@ -485,7 +482,7 @@ static void interrupt_prefix(uint32_t cluster_version) {
 }
 
 Test(backup_restore, the_same_age_continues_a_prefix_at_its_first_moment) {
-    interrupt_prefix(CLUSTER_VERSION_NEWEST);
+    interrupt_prefix();
     site.config.at_text = SLICE_LITERAL("-5m");
     expect_run(STATUS_EXISTS, "--at 2,");
     site.config.at_text = AGE;
@@ -499,7 +496,7 @@ Test(backup_restore, the_same_age_continues_a_prefix_at_its_first_moment) {
 
 Test(backup_restore, a_run_that_found_the_prefix_empty_goes_on_whatever_the_run_before_it_was) {
     site.config.existing = BACKUP_EXISTING_OVERWRITE;
-    interrupt_prefix(CLUSTER_VERSION_NEWEST);
+    interrupt_prefix();
     site.config.existing = BACKUP_EXISTING_REFUSE;
     kill_before_first_key();
     solo_write(solo_put("h", "h1"));
@@ -507,14 +504,8 @@ Test(backup_restore, a_run_that_found_the_prefix_empty_goes_on_whatever_the_run_
 }
 
 Test(backup_restore, an_unfinished_prefix_is_forgotten_after_a_day) {
-    interrupt_prefix(CLUSTER_VERSION_NEWEST);
+    interrupt_prefix();
     solo.next_ts += (UINT64_C(24) * 3600 * 1000) << MVCC_TS_COUNTER_BITS;
-    expect_run(STATUS_OK, "");
-    cr_assert_str_eq(solo_value("h"), "h3");
-}
-
-Test(backup_restore, a_prefix_has_no_record_before_the_upgrade) {
-    interrupt_prefix(feature_version(FEATURE_PREFIX_RECORDS) - 1);
     expect_run(STATUS_OK, "");
     cr_assert_str_eq(solo_value("h"), "h3");
 }

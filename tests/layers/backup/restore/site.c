@@ -121,7 +121,7 @@ void site_init(void) {
     solo_init();
     solo_start();
     site = (struct site){.config = {.router = router_new(&routing, &io), .control = &control},
-                         .facts.cluster_version = 5};
+                         .facts.cluster_version = CLUSTER_VERSION_OLDEST};
     prng_init(&site.prng, 1);
     router_node_up(site.config.router, 1, solo.now_us);
 }

@@ -198,7 +198,6 @@ Test(etcd_kv, leaves_the_outcome_open_after_a_portion) {
                                      {.key = SLICE_LITERAL("b"), .version = 1}};
     deletion.key = BYTES("a");
     deletion.range_end = BYTES("z");
-    router_set_cluster_version(mock.call.caller.router, 6);
     mock.call.limits = (struct etcd_kv_limits){.deletes_in_portions = true, .event_bytes_max = 200};
     mock_serve(&mock, &deletion.base);
     mock_answer(&mock, (struct router_reply){
@@ -213,7 +212,6 @@ Test(etcd_kv, leaves_the_outcome_open_after_a_portion) {
 /* The mock's router knows no range, so a fence would wait there. */
 Test(etcd_kv, raises_no_fence_without_the_permission_to_write) {
     put.ignore_value = true;
-    router_set_cluster_version(mock.call.caller.router, 6);
     mock.call.may_write = may_not_write;
     mock_serve(&mock, &put.base);
     for (int permitted = 0; permitted < 2; permitted++) {

@@ -75,8 +75,8 @@ static enum ledger_read read_one_row(void *ctx, struct buf *error,
 Test(ledger_copier_markers, a_copy_of_many_ledgers_never_counts_as_dead) {
     struct slice key;
     struct ledger_copier *copier = ledger_copier_new(
-        &TASK(IMPORT, .port = rig_port(), .cluster_version = CLUSTER_VERSION_NEWEST,
-              .source = {&key, rewind_one_row, read_one_row}, .accepts_damage = true));
+        &TASK(IMPORT, .port = rig_port(), .source = {&key, rewind_one_row, read_one_row},
+              .accepts_damage = true));
     ledger_copier_add(copier, SLICE_LITERAL(RIG_LEDGER), LEDGER_EARLIER_UNKNOWN);
     for (unsigned i = 0; i < 12; i++)
         ledger_copier_add(copier, slice_from_text(calls_format("z%u", i)), LEDGER_EARLIER_UNKNOWN);
@@ -92,10 +92,11 @@ Test(ledger_copier_markers, a_copy_of_many_ledgers_never_counts_as_dead) {
 
 Test(ledger_copier_markers, only_a_run_that_has_promised_renewals_counts_as_dead) {
     book_the_past();
-    expect(run_until(TASK(GO_BACK, .cluster_version = 9), 3), KILLED);
+    rig_put(PREFIX, SLICE_LITERAL("preparing")); /* as stored before cluster version 10 */
+    rig_await();
     rig_wait_ms(2 * LEDGER_MARKER_ABANDONED_AFTER_MS, false);
     cr_assert(has_marker() && !is_abandoned());
-    expect(run_until(TASK(GO_BACK), 1), KILLED);
+    expect(run_until(TASK(GO_BACK), 3), KILLED);
     cr_assert(!is_abandoned());
     rig_wait_ms(2 * LEDGER_MARKER_ABANDONED_AFTER_MS, false);
     cr_assert(is_abandoned());

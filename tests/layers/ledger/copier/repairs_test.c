@@ -51,12 +51,6 @@ Test(ledger_copier_repairs, a_copy_and_a_drop_may_be_killed_at_every_write) {
     expect_refusal(TASK(IMPORT), "nothing to do");
 }
 
-Test(ledger_copier_repairs, new_formats_are_not_copied_before_their_version) {
-    book_the_past();
-    succeed(TASK(DROP));
-    expect_refusal(TASK(IMPORT, .cluster_version = 8), "upgrade");
-}
-
 Test(ledger_copier_repairs, a_restore_undoes_what_clients_did_to_an_emptied_ledger) {
     book_the_past();
     book_later();
