@@ -150,9 +150,7 @@ static void answered(void *ctx, const struct rpc_status *status) {
         return;
     }
     struct buf problem = buf_from_slice(status->text);
-    if (status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT)
-        buf_assign(&problem, SLICE_LITERAL("its release cannot list activity; upgrade it"));
-    else if (server->is_silent)
+    if (server->is_silent)
         append_sentence(&problem, "It no longer reports to placement, so it may have stopped");
     note_failure(server->all, server->label, server->address, slice_from_buf(&problem));
     buf_done(&problem);

@@ -84,10 +84,6 @@ static bool find(struct top_asker *asker, struct admin_hot_filter filter, struct
 
 /* ---- for people ---- */
 
-static bool lacks_ranges(const struct top_heat_map *map) {
-    return map->hottest_count > 0 && !map->hottest[0].range.known;
-}
-
 static void say_no_keys(const struct hot_keys *keys, struct buf *notes) {
     const uint64_t ms = top_keys_coverage(&keys->writes).ms;
     if (ms == 0)
@@ -135,9 +131,6 @@ static void add_notes(const struct hot_keys *keys, struct buf *notes) {
                    "INCOMPLETE: %" PRIu64 " node%s did not report for some of this time, so hot "
                    "keys may be missing; see `flotilla admin status`\n",
                    missing, missing == 1 ? "" : "s");
-    if (lacks_ranges(&keys->writes) || lacks_ranges(&keys->reads))
-        buf_printf(notes, "placement is too old to name a key's range; `flotilla admin ranges "
-                          "--key KEY` finds it\n");
     if (missing == 0) advise(keys, notes);
 }
 

@@ -15,7 +15,7 @@ void admin_note_locations(struct admin_asker *asker, cJSON *json) {
                              buf_text(&asker->text));
         return;
     }
-    cJSON *list = admin_item(asker->json, "advice"); /* an older placement has none */
+    cJSON *list = admin_item(asker->json, "advice");
     if (list && json) {
         ASSERT(
             cJSON_AddItemToObject(json, "advice", cJSON_DetachItemViaPointer(asker->json, list)));

@@ -39,15 +39,6 @@ static void show(const char *command, const struct admin_replacer *replacer,
                      command);
 }
 
-/* Makes the request depend on what was read, if every member of placement understands that. */
-static bool make_conditional(struct admin_asker *asker, struct admin_replacement *replacement) {
-    if (!admin_ask_status(asker)) return false;
-    if (feature_is_on(FEATURE_CONDITIONAL_CHANGES,
-                      (uint32_t)admin_number(asker->json, "range_version")))
-        replacement->request.if_unchanged = replacement->fingerprint;
-    return true;
-}
-
 /* A user who may not read may not change either. The refusal and its audit record must name the
  * change, so a request of its kind is sent, which is invalid in case the user is admitted. */
 static void ask_for_denial(struct admin_asker *asker, const struct placement_admin_request *kind) {
@@ -60,7 +51,7 @@ static void ask_for_denial(struct admin_asker *asker, const struct placement_adm
 }
 
 /* `approved`: the fingerprint that the person has seen; 0: none. The state is read again after the
- * question, because before cluster version 10 placement does not check that it is unchanged. */
+ * question. */
 static int attempt(struct admin_asker *asker, const struct admin_replacer *replacer,
                    struct admin_replacement *replacement, uint64_t *approved) {
     const int exit_code = replacer->prepare(replacer->ctx, asker, replacement);
@@ -76,9 +67,9 @@ static int attempt(struct admin_asker *asker, const struct admin_replacer *repla
         *approved = replacement->fingerprint;
         return is_consented(asker->command) ? AGAIN : CMD_FAILED;
     }
-    const bool depends = asks || replacer->options.keep || replacement->is_derived;
-    if ((!depends || make_conditional(asker, replacement)) &&
-        admin_ask(asker, &replacement->request)) {
+    if (asks || replacer->options.keep || replacement->is_derived)
+        replacement->request.if_unchanged = replacement->fingerprint;
+    if (admin_ask(asker, &replacement->request)) {
         if (!is_approved) show(asker->command, replacer, replacement, "now:");
         return CMD_OK;
     }

@@ -15,7 +15,6 @@ struct page {
 
 static void add(struct router_list *list, const cJSON *router) {
     const char *address = admin_text(router, "reached_at");
-    if (!address[0]) address = admin_text(router, "address"); /* from an older member */
     const cJSON *activity = admin_item(router, "activity");
     MEMORY_RESERVE(list->items, list->cap, list->count + 1);
     list->items[list->count++] = (struct listed_router){

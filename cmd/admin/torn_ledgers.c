@@ -48,14 +48,13 @@ static void connect_router(struct torn_ledgers *torn) {
 
 static void search(struct torn_ledgers *torn) {
     const uint64_t deadline_us = now_us(torn) + SEARCH_US;
-    ledger_tears_search(&torn->tears, port_of(torn), torn->cluster_version);
+    ledger_tears_search(&torn->tears, port_of(torn));
     while (!ledger_tears_poll(&torn->tears) && now_us(torn) < deadline_us)
         rpc_loop_pause(torn->session->loop, POLL_US);
 }
 
 void torn_ledgers_find(struct torn_ledgers *torn, const struct range_unsafe_step *steps,
                        size_t step_count) {
-    if (!feature_is_on(FEATURE_ACCOUNTS, torn->cluster_version)) return;
     for (size_t i = 0; i < step_count; i++) {
         const bool is_total = steps[i].verdict == RANGE_UNSAFE_GAP;
         if (is_total || steps[i].verdict == RANGE_UNSAFE_FORCE)
@@ -68,10 +67,6 @@ void torn_ledgers_find(struct torn_ledgers *torn, const struct range_unsafe_step
                                slice_from_buf(&torn->session->ranges[i].descriptor.start));
     connect_router(torn);
     search(torn);
-}
-
-static bool can_pause(const struct torn_ledgers *torn) {
-    return feature_is_on(FEATURE_PAUSED_LEDGERS, torn->cluster_version);
 }
 
 /* ---- the bar ---- */
@@ -133,7 +128,7 @@ static bool write_setting(struct torn_ledgers *torn, uint64_t floor) {
 bool torn_ledgers_bar(struct torn_ledgers *torn, uint64_t floor) {
     const bool lasts = feature_is_on(FEATURE_LEDGER_BARS, torn->cluster_version);
     if (lasts && !read_setting(torn)) return false;
-    if (!torn->runtime || !can_pause(torn) || floor == 0) return true;
+    if (!torn->runtime || floor == 0) return true;
     if (lasts && !torn->was_barred && !write_setting(torn, floor)) return false;
     torn->floor = floor;
     send_bar(torn, true);
@@ -171,7 +166,6 @@ static void pause_one(struct torn_ledgers *torn, struct ledger_tear *tear, uint6
     const struct ledger_copier_config config = {
         .task = LEDGER_TASK_PAUSE,
         .port = port_of(torn),
-        .cluster_version = torn->cluster_version,
         .entropy = {prng_seed_from_system(), prng_seed_from_system()},
         .may_be_empty = true,
         .marks_torn = true,
@@ -187,7 +181,7 @@ static void pause_one(struct torn_ledgers *torn, struct ledger_tear *tear, uint6
 
 /* A recovered range may have applied more of its log, and so have further ledgers. */
 void torn_ledgers_pause(struct torn_ledgers *torn) {
-    if (!torn->runtime || !can_pause(torn)) return;
+    if (!torn->runtime) return;
     const uint64_t deadline_us = now_us(torn) + PAUSES_US;
     for (size_t i = 0; i < torn->tears.count; i++)
         pause_one(torn, &torn->tears.items[i], deadline_us);
@@ -218,11 +212,8 @@ static void print_take(const struct torn_ledgers *torn, struct buf *lines, FILE 
                    "if you have one with keys in these ranges, run `flotilla ledger pause NAME "
                    "--torn`, and repair it from a backup before you resume it\n",
                    torn->tears.count > 0 ? "other" : "some");
-    if (torn->tears.lacks_catalog && ledger_catalog_is_on(torn->cluster_version))
+    if (torn->tears.lacks_catalog)
         buf_printf(lines, "  all ledgers forget their earlier drops, repairs and imports\n");
-    if (torn->tears.count > 0 && !can_pause(torn))
-        buf_printf(lines, "  pauses need cluster version %u, so stop these ledgers' programs\n",
-                   feature_version(FEATURE_PAUSED_LEDGERS));
     (void)fputs(buf_text(lines), text); /* the recovery does not depend on a reader */
     (void)fflush(text);
     buf_done(lines);
@@ -233,12 +224,9 @@ void torn_ledgers_print_plan(const struct torn_ledgers *torn, FILE *text) {
     for (size_t i = 0; i < torn->tears.count; i++) {
         buf_printf(&lines, "  ledger %.*s: WILL BE TORN, and could pay orders twice",
                    NAME(&torn->tears.items[i]));
-        if (can_pause(torn)) {
-            buf_printf(&lines, "; the recovery tries to pause it. If that is interrupted, run `");
-            append_command(&lines, &torn->tears.items[i]);
-            buf_printf(&lines, "`");
-        }
-        buf_printf(&lines, "\n");
+        buf_printf(&lines, "; the recovery tries to pause it. If that is interrupted, run `");
+        append_command(&lines, &torn->tears.items[i]);
+        buf_printf(&lines, "`\n");
     }
     print_take(torn, &lines, text);
 }

@@ -38,9 +38,8 @@ bool followers_find(struct followers *followers, struct maintenance *session,
                     const struct range_unsafe_step *steps, size_t step_count) {
     struct control_reply list;
     followers->count = 0;
-    enum status status =
-        maintenance_control(session, &(struct control_request){.op = CONTROL_LIST});
-    if (status != STATUS_OK) return status == STATUS_UNSUPPORTED; /* such a cluster has no holds */
+    if (maintenance_control(session, &(struct control_request){.op = CONTROL_LIST}) != STATUS_OK)
+        return false;
     buf_assign(&followers->bytes, slice_from_buf(&session->reply));
     if (control_reply_decode(slice_from_buf(&followers->bytes), followers->holds, &list))
         return maintenance_fail(session, "placement's list of history holds is malformed");
@@ -48,8 +47,7 @@ bool followers_find(struct followers *followers, struct maintenance *session,
     for (uint32_t i = 0; i < list.hold_count; i++)
         if (is_concerned(&list.holds[i], steps, step_count))
             followers->holds[followers->count++] = list.holds[i];
-    return !feature_is_on(FEATURE_STANDBYS, list.facts.cluster_version) ||
-           check_not_standby(session);
+    return check_not_standby(session);
 }
 
 void followers_print(const struct followers *followers, FILE *text, cJSON *object) {
@@ -86,15 +84,14 @@ static bool mark_feed(const struct history_hold *hold, struct maintenance *sessi
            status == STATUS_COMPACTED;
 }
 
-/* A feed is left to the ranges where they can refuse it, since they also tell it why. A backup is
+/* A feed is left to the ranges, which refuse it and also tell it why. A backup is
  * not: it may have read the lost ranges already, and would go on to read others in which the
  * recovery has rolled back the rest of a transaction. */
 bool followers_break(const struct followers *followers, struct maintenance *session) {
     if (followers->facts.restoring) return true; /* the end of the restore ends all holds */
-    bool ranges_refuse = feature_is_on(FEATURE_HISTORIES, followers->facts.cluster_version);
     for (uint32_t i = 0; i < followers->count; i++) {
         const struct history_hold *hold = &followers->holds[i];
-        if (hold->kind == HISTORY_HOLD_FEED && ranges_refuse) {
+        if (hold->kind == HISTORY_HOLD_FEED) {
             if (!history_hold_is_broken_feed(hold) && !mark_feed(hold, session)) return false;
             continue;
         }

@@ -217,8 +217,7 @@ static void warn_of_entries(uint64_t count) {
     if (count == 0) return;
     common_complain_text(restore_table.command,
                          "journal entries that arrive marked as rewritten: %" PRIu64
-                         "; in the backup they are rewritten or followed by a gap, or this "
-                         "cluster's upgrade is not finished",
+                         "; in the backup they are rewritten or followed by a gap",
                          count);
 }
 

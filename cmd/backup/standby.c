@@ -260,11 +260,8 @@ static void warn_of_feeds(const struct run *run) {
     if (!run->report.stranded_feeds) return;
     struct buf warning = {0};
     buf_printf(&warning,
-               "these feeds cannot go on at the standby, and must begin again with --scan: %s%s",
-               run->report.stranded_feeds,
-               run->report.continues_history
-                   ? ""
-                   : ". To keep them, cancel the switch, and finalize the upgrade at both sites");
+               "these feeds cannot go on at the standby, and must begin again with --scan: %s",
+               run->report.stranded_feeds);
     common_complain(run->job->command, &warning);
     buf_done(&warning);
 }

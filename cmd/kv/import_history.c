@@ -25,26 +25,7 @@ void import_history_note(void *ctx, const struct row_reader *reader) {
     export_ledgers_note(&history->ledgers, reader);
 }
 
-/* ---- the cluster's version and clock ---- */
-
-static bool takes_moved_entries(const struct import_history *history) {
-    return feature_is_on(FEATURE_MOVED_ENTRIES, history->cluster.version);
-}
-
-static int learn_version(struct import_history *history) {
-    if (history->cluster.version > 0) return CMD_OK;
-    return kv_ask_facts(history->session, COMMAND, &history->cluster);
-}
-
-static int need_moved_entries(struct import_history *history) {
-    const int exit_code = learn_version(history);
-    if (exit_code != CMD_OK || takes_moved_entries(history)) return exit_code;
-    common_complain_text(COMMAND,
-                         "%s has a ledger, or imported or opening entries, which need cluster "
-                         "version %u; finish the upgrade first",
-                         history->name, feature_version(FEATURE_MOVED_ENTRIES));
-    return CMD_FAILED;
-}
+/* ---- the cluster's clock ---- */
 
 static int pause_until(struct import_history *history, uint64_t moment, uint64_t wait_ms) {
     const uint64_t wait_s = (wait_ms + 999) / 1000;
@@ -66,12 +47,10 @@ static int pause_until(struct import_history *history, uint64_t moment, uint64_t
     return CMD_UNAVAILABLE;
 }
 
-/* Servers of release 0.4.0 do not tell the time. */
 static int await_moment(struct import_history *history, uint64_t moment) {
-    if (history->cluster.version > 0 && history->cluster.reached_ts == 0) return CMD_OK;
     while (moment > history->cluster.reached_ts) {
         int exit_code = kv_ask_facts(history->session, COMMAND, &history->cluster);
-        if (exit_code != CMD_OK || history->cluster.reached_ts == 0) return exit_code;
+        if (exit_code != CMD_OK) return exit_code;
         const uint64_t wait_ms = ledger_copy_wait_ms(moment, history->cluster.reached_ts);
         if (wait_ms > 0) exit_code = pause_until(history, moment, wait_ms);
         if (exit_code != CMD_OK) return exit_code;
@@ -85,7 +64,6 @@ static int copy_ledgers(struct import_history *history) {
     history->copying = (struct kv_copying){history->session, COMMAND};
     const uint64_t as_of = history->ledgers.check->as_of;
     const struct ledger_copier_config config = {.task = LEDGER_TASK_IMPORT,
-                                                .cluster_version = history->cluster.version,
                                                 .source = export_ledgers_source(&history->ledgers),
                                                 .history = ledger_watched_history(history->session),
                                                 .moment =
@@ -110,8 +88,7 @@ static int begin(struct import_history *history) {
                              (const char *)ledgers->repeated.data);
         return CMD_FAILED;
     }
-    int exit_code = ledgers->first ? need_moved_entries(history) : CMD_OK;
-    if (exit_code == CMD_OK) exit_code = await_moment(history, history->newest_moment);
+    const int exit_code = await_moment(history, history->newest_moment);
     return exit_code == CMD_OK && ledgers->first ? copy_ledgers(history) : exit_code;
 }
 
@@ -124,13 +101,11 @@ int import_history_finish(struct import_history *history) {
     if (exit_code == CMD_OK && history->copying.copier)
         exit_code = kv_copying_run(&history->copying, LEDGER_STAGE_OPEN);
     if (history->rewritten == 0) return exit_code;
-    common_complain_text(
-        COMMAND, "journal entries that arrive marked as rewritten: %" PRIu64 "; %s",
-        history->rewritten,
-        history->cluster.version > 0 && !takes_moved_entries(history)
-            ? "to keep their statements, finish this cluster's upgrade and import them again"
-            : "at the source they were rewritten or followed by a gap, or the input lacks their "
-              "versions, as exports of release 0.4.0 do");
+    common_complain_text(COMMAND,
+                         "journal entries that arrive marked as rewritten: %" PRIu64
+                         "; at the source they were rewritten or followed by a gap, or the input "
+                         "lacks their versions, as exports of release 0.4.0 do",
+                         history->rewritten);
     return exit_code;
 }
 
@@ -283,9 +258,7 @@ static int admit_row(struct import_history *history, const struct ledger_copy_ro
                              history->name);
         return CMD_FAILED;
     }
-    int exit_code = kind == LEDGER_COPY_ADDED ? learn_version(history) : CMD_OK;
-    if (kind == LEDGER_COPY_MOVED) exit_code = need_moved_entries(history);
-    return exit_code == CMD_OK ? await_moment(history, ledger_copy_moment(row)) : exit_code;
+    return await_moment(history, ledger_copy_moment(row));
 }
 
 bool import_history_ignores(const struct txn_op *put) {
@@ -309,9 +282,8 @@ int import_history_prepare(struct import_history *history, struct txn_command *w
             continue;
         const enum ledger_copy_kind kind = ledger_copy_kind_of(&row);
         exit_code = admit_row(history, &row, kind);
-        if (takes_moved_entries(history)) put.value = ledger_copy_value(arena, &row, 0);
-        history->rewritten += kind == LEDGER_COPY_REWRITTEN ||
-                              (kind == LEDGER_COPY_ADDED && !takes_moved_entries(history));
+        put.value = ledger_copy_value(arena, &row, 0);
+        history->rewritten += kind == LEDGER_COPY_REWRITTEN;
         write->ops[write->op_count++] = put;
     }
     return exit_code == CMD_OK ? admit_archived(history, write, arena) : exit_code;

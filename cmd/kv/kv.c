@@ -443,10 +443,8 @@ struct write_ctx {
     struct slice refusal;                 /* likewise: why it was refused */
     int exit_code;
     bool met_standby;
-    bool has_fallback; /* for INVALID */
+    bool hides_id; /* its line is that of a put under a lease, since scripts read either */
 };
-
-#define FALLS_BACK (-1) /* instead of an exit code */
 
 static const char *id_noun(const struct write_ctx *write) {
     return write->keyed ? "idempotency key" : "request id";
@@ -522,7 +520,7 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
         if (has_own_steps(write)) append_numbers(&out, write, outcome);
         kv_append_result(&out, write->told);
         buf_printf(&out, "done%s: version %" PRIu64, before, outcome->commit_ts);
-        if (!write->has_fallback) { /* which prints no id, and scripts read either line */
+        if (!write->hides_id) {
             buf_printf(&out, ", %s ", id_noun(write));
             output_append_id(&out, write->id);
         }
@@ -612,10 +610,6 @@ static void write_done(void *ctx, const struct router_reply *reply) {
         write->exit_code = say_decided(write, reply->outcome);
         return;
     }
-    if (reply->code == ROUTER_INVALID && write->has_fallback) {
-        write->exit_code = FALLS_BACK;
-        return;
-    }
     struct buf why = buf_from_slice(reply->text);
     write->exit_code = say_undecided(write, reply->code, buf_text(&why));
     buf_done(&why);
@@ -639,7 +633,7 @@ static int send_write(struct kv_session *session, struct txn_command *command, b
     struct write_ctx write = {.session = session,
                               .command = command,
                               .keyed = kv_once(session, &once),
-                              .has_fallback = has_fallback};
+                              .hides_id = has_fallback};
     kv_consent_if_given(session, command);
     write.id = given[0] ? given : fresh.text;
     command->request_id = slice_from_text(write.keyed ? given : write.id);
@@ -673,8 +667,6 @@ int kv_write(struct kv_session *session, struct txn_command *command) {
     return send_write(session, command, false);
 }
 
-bool kv_try_put_with_ttl(struct kv_session *session, struct txn_command *put, int *ret_exit_code) {
-    const int exit_code = send_write(session, put, true);
-    if (exit_code != FALLS_BACK) *ret_exit_code = exit_code;
-    return exit_code != FALLS_BACK;
+int kv_put_with_ttl(struct kv_session *session, struct txn_command *put) {
+    return send_write(session, put, true);
 }

@@ -164,10 +164,9 @@ const char *kv_refusal_text(const struct kv_session *session, enum txn_result re
 /* Sends a command until it is decided and prints the outcome. Sets the command's request id, unless
  * it has an idempotency key. */
 int kv_write(struct kv_session *session, struct txn_command *command);
-/* Likewise for a lone put with a ttl, without an idempotency key. False: it was INVALID, as before
- * cluster version 10, and nothing is printed. */
-bool kv_try_put_with_ttl(struct kv_session *session, struct txn_command *put, int *ret_exit_code);
-/* The id of the lease that such a put gets instead. A repeat must be the same write. */
+/* Likewise for a lone put with a ttl, without an idempotency key. */
+int kv_put_with_ttl(struct kv_session *session, struct txn_command *put);
+/* The id of the lease that such a put gets with --json. A repeat must be the same write. */
 int64_t kv_fallback_lease(const char *request_id, const struct txn_op *put);
 
 #endif

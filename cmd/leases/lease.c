@@ -76,20 +76,17 @@ static int put_with_lease(struct lease_asker *asker, struct lease_question put) 
     return exit_code == CMD_OK ? lease_print_write(asker, false) : exit_code;
 }
 
-/* The key gets a lease of its own before cluster version 10, and if JSON is to name that lease. */
+/* The key gets a lease of its own if JSON is to name that lease. */
 static int put_with_ttl(struct lease_asker *asker, const struct txn_command *plain,
                         const char *ttl) {
     struct txn_op op = *plain->ops;
     struct txn_command command = {.op_count = 1, .ops = &op};
     struct router_once once;
-    int exit_code = CMD_USAGE;
-    if (!lease_parse_ttl(asker, ttl, &op.ttl_ms)) return exit_code;
+    if (!lease_parse_ttl(asker, ttl, &op.ttl_ms)) return CMD_USAGE;
     if (kv_once(asker->session, &once)) return kv_write(asker->session, &command);
-    if (!kv_session_options(asker->session)->json &&
-        kv_try_put_with_ttl(asker->session, &command, &exit_code))
-        return exit_code;
+    if (!kv_session_options(asker->session)->json) return kv_put_with_ttl(asker->session, &command);
     struct lease_question put = {.op = LEASE_WRITE, .command = plain};
-    exit_code = grant_for_put(asker, &op, &put);
+    const int exit_code = grant_for_put(asker, &op, &put);
     return exit_code == CMD_OK ? put_with_lease(asker, put) : exit_code;
 }
 

@@ -132,7 +132,6 @@ static void add_row(struct ledger_listing *listing, const struct ledger_account 
     ledger_listing_add_text(listing, ledger_account_state_name(account->terms.state));
 }
 
-/* A server of 0.5.0 reads each page at a moment of its own. */
 static void add_accounts(struct ledger_listing *listing, const struct ledger_reply *page,
                          struct ledger_moment *whole) {
     for (uint32_t i = 0; i < page->account_count; i++) {

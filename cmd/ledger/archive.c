@@ -148,36 +148,12 @@ static void store_file(void *ctx, ledger_archiver_stored_fn *done, void *done_ct
 
 /* ---- the command ---- */
 
-static int try_cluster(struct kv_session *kv) {
+static bool read_key(const struct archive_options *options, struct backup_key *ret_key) {
     struct buf error = {0};
-    struct kv_cluster_facts facts;
-    int exit_code = kv_ask_facts(kv, COMMAND, &facts);
-    if (exit_code == CMD_OK &&
-        feature_check(FEATURE_MOVED_ENTRIES, facts.version, &error) != STATUS_OK) {
-        common_complain(COMMAND, &error);
-        exit_code = CMD_USAGE;
-    }
-    buf_done(&error);
-    return exit_code;
-}
-
-/* After a rollback, release 0.5.0 could not bring encrypted entries back. */
-static int read_key(struct kv_session *kv, const struct archive_options *options,
-                    struct backup_key *ret_key) {
-    struct buf error = {0};
-    struct kv_cluster_facts facts;
-    const int exit_code = kv_ask_facts(kv, COMMAND, &facts);
-    if (exit_code != CMD_OK) return exit_code;
-    bool has_key = false;
-    if (!feature_is_on(FEATURE_SLICED_ERASURES, facts.version))
-        buf_printf(&error,
-                   "--key-file needs cluster version %u; see `flotilla admin upgrade status`",
-                   feature_version(FEATURE_SLICED_ERASURES));
-    else
-        has_key = job_read_key(options->job.key_file, &options->kv.common, &error, ret_key);
+    const bool has_key = job_read_key(options->job.key_file, &options->kv.common, &error, ret_key);
     if (!has_key) common_complain(COMMAND, &error);
     buf_done(&error);
-    return has_key ? CMD_OK : CMD_USAGE;
+    return has_key;
 }
 
 static int explain(const struct archiving *archiving, const struct ledger_archiver_report *report) {
@@ -249,9 +225,7 @@ static int archive(struct ledger_session *session, const struct archive_options 
         .is_of_tuple = options->prefix[0] && key_form_is_tuple(kv_key_form(&options->kv), prefix),
         .file_bytes = options->file_bytes};
     if (!kv_parse_moment(COMMAND, "--until", options->until, &config.until)) return CMD_USAGE;
-    int exit_code = session->ledger.len > 0 ? CMD_OK : try_cluster(session->kv);
-    if (exit_code == CMD_OK && archiving.key) exit_code = read_key(session->kv, options, &key);
-    if (exit_code != CMD_OK) return exit_code;
+    if (archiving.key && !read_key(options, &key)) return CMD_USAGE;
     struct ledger_archiver *archiver = ledger_archiver_new(&config);
     const struct ledger_archiver_report *report = ledger_archiver_report(archiver);
     progress_init(&archiving.progress, "archived");
@@ -260,7 +234,7 @@ static int archive(struct ledger_session *session, const struct archive_options 
         archiving.progress.rows = report->entries;
         progress_show(&archiving.progress);
     }
-    exit_code = conclude(&archiving, report);
+    const int exit_code = conclude(&archiving, report);
     ledger_archiver_free(archiver);
     archive_files_close(&archiving.files);
     explicit_bzero(&key, sizeof(key));

@@ -67,23 +67,12 @@ static const struct config_table drop_table = {
     LEDGER_OPERANDS(struct pause_options, "", 1, 1),
 };
 
-/* A restore pauses a ledger at any version, so the ways out of that must work there too. */
-static enum feature feature_of(enum ledger_task task) {
-    if (task == LEDGER_TASK_RESUME || task == LEDGER_TASK_DROP) return FEATURE_ACCOUNTS;
-    return task == LEDGER_TASK_DISCARD ? FEATURE_DRAFT_IMPORTS : FEATURE_PAUSED_LEDGERS;
-}
-
 int ledger_start_copier(struct ledger_session *session, struct kv_copying *copying,
                         struct ledger_copier_config config) {
     struct kv_cluster_facts facts;
-    struct buf error = {0};
     *copying = (struct kv_copying){session->kv, session->command};
     const int exit_code = kv_ask_facts(session->kv, session->command, &facts);
     if (exit_code != CMD_OK) return exit_code;
-    const enum status status = feature_check(feature_of(config.task), facts.version, &error);
-    if (status != STATUS_OK) common_complain(session->command, &error);
-    buf_done(&error);
-    if (status != STATUS_OK) return status == STATUS_UNAVAILABLE ? CMD_UNAVAILABLE : CMD_FAILED;
     config.cluster_version = facts.version;
     kv_copying_start(copying, config);
     ledger_copier_add(copying->copier, session->ledger, LEDGER_EARLIER_UNKNOWN);

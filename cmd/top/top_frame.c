@@ -124,10 +124,10 @@ static void print_key(const struct frame *frame, const char *key, const char *af
     buf_printf(frame->out, "%s", after);
 }
 
-/* The keys come last, so that no column depends on their width. An older member tells no state. */
+/* The keys come last, so that no column depends on their width. */
 static void print_state_and_keys(const struct frame *frame, const struct top_range *range) {
     const char *state = range->availability;
-    if (state[0] && strcmp(state, "available") != 0) {
+    if (strcmp(state, "available") != 0) {
         print_in(frame, strcmp(state, "under-replicated") == 0 ? DOUBTFUL : BAD, state);
         buf_printf(frame->out, " ");
     }
@@ -187,7 +187,7 @@ static void print_overview(const struct frame *frame, const struct top_overview 
                count(overview->operators).text);
     buf_printf(frame->out, "writes/s %s   reads/s %s   ", count(load->writes_per_s).text,
                count(load->reads_per_s).text);
-    /* Older servers do not time their clients, and a client with its own router is not timed. */
+    /* A client with its own router is not timed. */
     if (load->client_write_p99_us.known)
         buf_printf(frame->out, "clients' write p50 %s   p99 %s",
                    time_us(load->client_write_p50_us).text,

@@ -96,8 +96,6 @@ static bool begin(struct maintenance *session, struct range_eraser_config config
     struct control_reply list = {0};
     if (!list_holds(session, holds, &list)) return false;
     buf_clear(&session->error);
-    if (feature_check(FEATURE_ERASURES, list.facts.cluster_version, &session->error) != STATUS_OK)
-        return false;
     if (config.ts > list.facts.now_ts) {
         buf_printf(&session->error, "--as-of is in the cluster's future; give an earlier moment");
         return false;

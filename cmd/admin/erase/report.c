@@ -202,13 +202,6 @@ static void add_unseen_results(struct report *report) {
     static const struct place later = {
         "later_results", "Results that were stored with idempotency keys after --as-of may have "
                          "the data, if the keys still existed then."};
-    static const struct place results = {
-        "stored_results", "Nodes of 0.5.0 overlook results that were stored with idempotency keys. "
-                          "Erase again when the upgrade is finalized."};
-    struct history_hold holds[HISTORY_HOLDS_MAX];
-    const struct control_facts facts = range_eraser_holds(report->eraser, holds).facts;
-    if (!feature_is_on(FEATURE_SLICED_ERASURES, facts.cluster_version))
-        add_not_checked(report, results, SLICE_EMPTY);
     if (report->eraser->config.ts < report->eraser->began_ts)
         add_not_checked(report, later, SLICE_EMPTY);
 }

@@ -26,19 +26,8 @@ static int set_schedulers(struct admin_session *session, struct slice names, con
     return admin_session_relay(session, &request);
 }
 
-/* A placement that knows no durations would blame the scheduler's name. */
-static bool refuses_duration(struct admin_asker *asker) {
-    if (!admin_ask(asker, &list_request) ||
-        cJSON_HasObjectItem(admin_first(asker->json, "schedulers"), "resumes_in_ms"))
-        return false;
-    common_complain_text(asker->command, "placement runs an older release, which knows no --for: "
-                                         "finish the upgrade, or pause without it");
-    return true;
-}
-
 static int pause_schedulers(struct admin_session *session) {
     const struct scheduler_options *options = session->options;
-    if (options->duration[0] && refuses_duration(&session->asker)) return CMD_FAILED;
     struct buf names = buf_from_slice(admin_session_operand(session, 0));
     if (options->duration[0])
         buf_printf(&names, "%c%s", PLACEMENT_PAUSE_SEPARATOR, options->duration);

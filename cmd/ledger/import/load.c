@@ -148,15 +148,15 @@ static int make_load(struct import_job *job) {
 }
 
 /* Forgets the load if the copier objects. */
-static int inspect_load(struct import_job *job, uint32_t cluster_version) {
+static int inspect_load(struct import_job *job) {
     const struct ledger_session *session = job->session;
     struct import_load *load = job->load;
     load->copying = (struct kv_copying){session->kv, session->command,
                                         .source_rows = load->rows.count, .keeps_error = true};
     kv_copying_start(&load->copying,
-                     (struct ledger_copier_config){
-                         LEDGER_TASK_LOAD, .cluster_version = cluster_version,
-                         .source = import_rows_source(&load->rows), .batch_rows = BATCH_ROWS});
+                     (struct ledger_copier_config){LEDGER_TASK_LOAD,
+                                                   .source = import_rows_source(&load->rows),
+                                                   .batch_rows = BATCH_ROWS});
     ledger_copier_add(load->copying.copier, session->ledger, LEDGER_EARLIER_UNKNOWN);
     const int exit_code = kv_copying_run(&load->copying, LEDGER_STAGE_JUDGE);
     job->is_overtaken = ledger_copier_report(load->copying.copier)->error != NULL;
@@ -166,16 +166,12 @@ static int inspect_load(struct import_job *job, uint32_t cluster_version) {
 }
 
 static int prepare_load(struct import_job *job) {
-    struct kv_cluster_facts facts = {0};
     bool is_new = true;
-    int exit_code = kv_ask_facts(job->session->kv, job->session->command, &facts);
-    if (exit_code != CMD_OK || !feature_is_on(FEATURE_DRAFT_IMPORTS, facts.version))
-        return exit_code;
-    exit_code = await_other_load(job);
+    int exit_code = await_other_load(job);
     if (exit_code != CMD_OK || job->as_of == 0) return exit_code;
     if (job->stopped_load == 0) exit_code = check_is_new(job->session, &is_new);
     if (exit_code == CMD_OK && is_new) exit_code = make_load(job);
-    return exit_code == CMD_OK && job->load ? inspect_load(job, facts.version) : exit_code;
+    return exit_code == CMD_OK && job->load ? inspect_load(job) : exit_code;
 }
 
 int import_judge_transfers(struct import_job *job) {
