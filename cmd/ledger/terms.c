@@ -129,9 +129,9 @@ static bool is_superseded(const struct ledger_change *asked, const struct ledger
 
 static int change(struct ledger_session *session, const struct terms_options *options,
                   struct ledger_request request) {
-    request.may_drop_change_id = !options->change_id[0];
-    request.change_id = request.may_drop_change_id ? ledger_random_change_id(&session->arena)
-                                                   : slice_from_text(options->change_id);
+    const bool is_random = !options->change_id[0];
+    request.change_id =
+        is_random ? ledger_random_change_id(&session->arena) : slice_from_text(options->change_id);
     const struct ledger_reply *reply = ledger_ask(session, request);
     const int exit_code = print_reply(session, reply);
     if (options->change_id[0] && request.op == LEDGER_UPDATE_ACCOUNT &&
@@ -140,8 +140,7 @@ static int change(struct ledger_session *session, const struct terms_options *op
                              "the change %s was done before, and the account has changed since; to "
                              "make it anew, give another --change-id",
                              options->change_id);
-    if (exit_code == CMD_UNKNOWN && request.may_drop_change_id &&
-        request.op == LEDGER_UPDATE_ACCOUNT)
+    if (exit_code == CMD_UNKNOWN && is_random && request.op == LEDGER_UPDATE_ACCOUNT)
         common_complain_text(
             session->command,
             "add --change-id %.*s to that run, so that this one cannot take effect after it",

@@ -86,10 +86,9 @@ struct ledger_request {
     const struct slice *names;
     uint32_t limit;
     struct slice cursor;
-    struct slice change_id;  /* empty: it has none */
-    bool may_drop_change_id; /* for a client, if the cluster takes none */
-    bool is_probe;           /* for a client: it can change nothing, so it gets no change id */
-    uint64_t draft;          /* these four are about rows/imports.h */
+    struct slice change_id; /* empty: it has none */
+    bool is_probe;          /* for a client: it can change nothing, so it gets no change id */
+    uint64_t draft;         /* these four are about rows/imports.h */
     struct slice begins;
     uint32_t completed_count;
     const uint64_t *completed;

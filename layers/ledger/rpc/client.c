@@ -23,10 +23,8 @@ struct call {
     struct ledger_client *client;
     const struct ledger_method *method;
     uint32_t transfer_count;
-    bool changes;        /* see ledger_request_changes */
-    struct buf problem;  /* why it cannot be sent; empty: it can */
-    struct buf fallback; /* the request without what older servers refuse; empty: none */
-    bool in_doubt;       /* from before it fell back */
+    bool changes;       /* see ledger_request_changes */
+    struct buf problem; /* why it cannot be sent; empty: it can */
     uint64_t deadline_us;
     ledger_done_fn *done;
     void *ctx;
@@ -54,8 +52,6 @@ struct slice ledger_random_change_id(struct arena *arena) {
     buf_done(&text);
     return id;
 }
-
-static void send_request(struct call *call, struct slice packed);
 
 /* ---- the end of a call ---- */
 
@@ -112,7 +108,8 @@ static enum ledger_result result_of(const struct rpc_unary_outcome *failure) {
     return code == RPC_FAILED_PRECONDITION ? LEDGER_DAMAGED : LEDGER_INVALID;
 }
 
-static void finish(struct call *call, const struct rpc_unary_outcome *outcome) {
+static void on_done(void *ctx, const struct rpc_unary_outcome *outcome) {
+    struct call *call = ctx;
     struct ledger_client *client = call->client;
     const struct rpc_status unfit = {.text = slice_from_buf(&call->problem)};
     arena_reset(&client->reply_arena);
@@ -124,22 +121,7 @@ static void finish(struct call *call, const struct rpc_unary_outcome *outcome) {
         fail(client, result_of(outcome), &outcome->status, outcome->in_doubt);
     call->done(call->ctx, &client->reply);
     buf_done(&call->problem);
-    buf_done(&call->fallback);
     memory_free(call);
-}
-
-static void on_done(void *ctx, const struct rpc_unary_outcome *given) {
-    struct call *call = ctx;
-    struct rpc_unary_outcome outcome = *given;
-    outcome.in_doubt |= call->in_doubt;
-    if (call->fallback.len == 0 || outcome.status.code != RPC_INVALID_ARGUMENT ||
-        outcome.status.reason == REASON_STANDBY) {
-        finish(call, &outcome);
-        return;
-    }
-    call->in_doubt = outcome.in_doubt;
-    send_request(call, slice_from_buf(&call->fallback));
-    buf_clear(&call->fallback);
 }
 
 /* ---- the beginning of a call ---- */
@@ -160,6 +142,20 @@ static struct slice pack(struct arena *arena, const ProtobufCMessage *message,
     return slice_make(bytes, protobuf_c_message_pack(message, bytes));
 }
 
+static void send_request(struct call *call, struct slice packed) {
+    struct ledger_client *client = call->client;
+    const uint64_t now_us = rpc_loop_now_us(client->loop);
+    const bool is_sent = call->problem.len == 0 && now_us < call->deadline_us;
+    const struct rpc_unary_call unary = {.method = call->method->path,
+                                         .request = packed,
+                                         .timeout_us = is_sent ? call->deadline_us - now_us : 0,
+                                         .writes = call->changes,
+                                         .is_final = is_final,
+                                         .done = on_done,
+                                         .ctx = call};
+    rpc_unary_caller_submit(client->caller, &unary);
+}
+
 static void submit(struct ledger_client *client, const struct ledger_request *request,
                    bool is_batch, ledger_done_fn *done, void *ctx) {
     struct arena *arena = &client->request_arena;
@@ -173,39 +169,11 @@ static void submit(struct ledger_client *client, const struct ledger_request *re
                           .ctx = ctx};
     arena_reset(arena);
     struct ledger_request sent = *request;
-    const bool drops_id =
-        takes_change_id(request) && (request->change_id.len == 0 || request->may_drop_change_id);
-    if (drops_id) {
-        sent.change_id = SLICE_EMPTY;
-        sent.change.forced = false; /* a server that lacks the field seals any account */
-    }
+    if (takes_change_id(request) && request->change_id.len == 0)
+        sent.change_id = ledger_random_change_id(arena);
     ProtobufCMessage *message = ledger_request_to_proto(arena, &sent, is_batch);
-    if (drops_id || is_batch) {
-        buf_assign(&call->fallback, pack(arena, message, &call->problem));
-        buf_clear(&call->problem); /* the full request has it too */
-    }
-    if (drops_id) {
-        sent.change.forced = request->change.forced;
-        sent.change_id =
-            request->change_id.len > 0 ? request->change_id : ledger_random_change_id(arena);
-        message = ledger_request_to_proto(arena, &sent, is_batch);
-    }
     if (is_batch && message) ((Flotilla__V1__TransferBatchRequest *)message)->with_unknown = true;
     send_request(call, pack(arena, message, &call->problem));
-}
-
-static void send_request(struct call *call, struct slice packed) {
-    struct ledger_client *client = call->client;
-    const uint64_t now_us = rpc_loop_now_us(client->loop);
-    const bool is_sent = call->problem.len == 0 && now_us < call->deadline_us;
-    const struct rpc_unary_call unary = {.method = call->method->path,
-                                         .request = packed,
-                                         .timeout_us = is_sent ? call->deadline_us - now_us : 0,
-                                         .writes = call->changes,
-                                         .is_final = is_final,
-                                         .done = on_done,
-                                         .ctx = call};
-    rpc_unary_caller_submit(client->caller, &unary);
 }
 
 void ledger_client_submit(struct ledger_client *client, const struct ledger_request *request,

@@ -5,8 +5,7 @@
  * A call is repeated until it is answered or its deadline comes (rpc/link/unary_caller.h).
  * Concurrent transfers share a pipe (rpc/kv/client/joiner.h).
  *
- * A request that can have a change id, but lacks one, gets a random one. If a server finds that
- * request invalid, as one does before cluster version 9, the call goes on without the id.
+ * A request that can have a change id, but lacks one, gets a random one.
  *
  * A reply is what the server's ledger_submit gave, with these differences:
  *   - FAILED has `failure.code` ROUTER_UNKNOWN if an attempt may have changed something, and
