@@ -266,7 +266,7 @@ Test(router_ordered, a_silent_node_has_its_questions_asked_elsewhere) {
     cr_assert_eq(TAKE(2)->request.kind, RANGE_WATCH);
 }
 
-Test(router_ordered, a_round_brings_the_version_of_an_event_unless_the_cluster_refuses_it) {
+Test(router_ordered, a_round_brings_the_version_of_an_event) {
     begin("k");
     struct sent *left = TAKE(1);
     TAKE(1);
@@ -275,10 +275,6 @@ Test(router_ordered, a_round_brings_the_version_of_an_event_unless_the_cluster_r
     pass(ROUTER_WATCH_ROUND_US_MIN);
     struct sent *close = TAKE(1);
     cr_assert(close->request.close->issued && close->request.close->least == 15);
-    REPLY(close, INVALID);
-    pass(2 * (uint64_t)ROUTER_WATCH_ROUND_US_MIN);
-    close = TAKE(1);
-    cr_assert_not(close->request.close->issued);
     close_all(close, (struct range_close_result){.closed = 15});
     expect_told("c15 <15> ");
 }

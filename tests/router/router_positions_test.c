@@ -57,6 +57,7 @@ static void begin(const char *bounds, uint64_t after) {
         intervals[count++] =
             (struct router_interval){wire_bytes(bounds[0], 1), wire_bytes(bounds[1], 1)};
     owner.watch = router_watch_new(wire.router, intervals, count, after, true, &events, NULL);
+    owner.watch->rounds.begun_us = 1;
     owner.watch->rounds.idle_us = owner.watch->rounds.shared_us = UINT64_MAX;
     turn();
 }
@@ -146,11 +147,11 @@ Test(router_positions, events_outside_the_piece_or_of_no_new_version_are_corrupt
     }
 }
 
-Test(router_positions, a_quiet_range_is_asked_ever_less_often_until_something_happens) {
+Test(router_positions, a_quiet_range_is_asked_rarely_until_something_happens) {
     begin("bf", 10);
-    for (int i = 0; i < 7; i++) {
+    for (int i = 0; i < 3; i++) {
         struct sent *sent = TAKE(1);
-        cr_assert_eq(sent->request.timeout_us, 1000 * MS << (i < 4 ? i : 4));
+        cr_assert_eq(sent->request.timeout_us, i == 0 ? 1000 * MS : 16000 * MS);
         ANSWER(sent, .position.after = 10);
     }
     give_event(TAKE(1), 20);

@@ -91,11 +91,14 @@ static enum status on_send(void *ctx, uint64_t node_id, struct slice frame) {
     if (wire.send_status[node_id] != STATUS_OK) return wire.send_status[node_id];
     ASSERT(range_frame_open(arena_copy(&wire.arena, frame), &calls) == STATUS_OK);
     while (range_frame_next(&calls, &call)) {
+        struct range_request request;
+        ASSERT(range_request_decode(call, &wire.arena, &request) == STATUS_OK);
+        if (request.kind == RANGE_SIGNAL) continue; /* no node here is congested */
+        ASSERT(request.call_id != 0 && request.timeout_us != 0);
         ASSERT_CMP(wire.sent_count, <, WIRE_SENT_MAX);
         struct sent *sent = wire.sent[wire.sent_count++] = NEW(struct sent, 1);
         sent->node_id = node_id;
-        ASSERT(range_request_decode(call, &wire.arena, &sent->request) == STATUS_OK);
-        ASSERT(sent->request.call_id != 0 && sent->request.timeout_us != 0);
+        sent->request = request;
     }
     return STATUS_OK;
 }

@@ -515,10 +515,7 @@ Test(router_interactive_rules, status_is_unknown_unless_both_probes_are_answered
         if (i >= 2) decide((struct txn_outcome){.result = TXN_REFUSED_GUARD});
         TRACED(i >= 2 ? "probe =k;probe !k;" : "probe =i;");
         cr_assert_eq(call.request.deadline_us, 77);
-        if (i % 2)
-            fail(ROUTER_TIMEOUT);
-        else
-            decide((struct txn_outcome){.result = TXN_REFUSED_REQUEST_ID_REUSED});
+        fail(i % 2 ? ROUTER_TIMEOUT : ROUTER_UNAVAILABLE);
         cr_assert(told.state == ROUTER_TXN_UNKNOWN && told.text.len > 0);
     }
 }

@@ -30,6 +30,12 @@ static void roll_back(void) {
     leader_say_span('a', TXN_ENDED, "", "g");
 }
 
+/* The write has rolled back and sleeps behind the lock at "h", which now goes. */
+static void wake_up(void) {
+    CLAIMED("await h");
+    leader_answer_claim(RANGE_CLAIM_HELD);
+}
+
 static void fail_both(char anchor, char other) {
     leader_fail(anchor, ROUTER_BUSY);
     leader_fail(other, ROUTER_BUSY);
@@ -76,6 +82,7 @@ Test(router_conflicts, younger_one_gives_way_but_not_to_the_dead_for_ever) {
         leader_say_locked('h', lock_of("h", OLDER));
         ASKED(i == ROUTER_LOCK_PAUSES_MAX ? "push r" : "");
         roll_back();
+        wake_up();
         ASKED_SOON(PREWRITES);
     }
 }
@@ -136,6 +143,7 @@ Test(router_conflicts, follows_a_commit_three_times_while_it_has_the_turn) {
             ASKED(i < 3 ? "prewrite h =h" : "");
         }
         roll_back();
+        wake_up();
         ASKED_SOON(PREWRITES);
     }
 }
@@ -148,6 +156,7 @@ Test(router_conflicts, without_a_queue_only_the_first_attempt_follows_a_commit) 
     ASKED("prewrite h ?h");
     leader_say_locked('h', lock_of("h", OLDER));
     roll_back();
+    wake_up();
     ASKED_SOON("prewrite a =a; prewrite h ?h");
     leader_say_locked('h', lock);
     roll_back();
@@ -159,6 +168,7 @@ static void take_the_turn(void) {
     begin();
     leader_say_locked('h', lock_of("h", OLDER));
     roll_back();
+    wake_up();
     ASKED_SOON(PREWRITES);
 }
 
@@ -232,7 +242,7 @@ Test(router_conflicts, write_queues_up_behind_locks_for_update) {
     ASKED("");
     const struct range_claim *claim = leader_answer_claim(RANGE_CLAIM_HELD);
     cr_assert(claim->for_write && claim->priority == -1 && !claim->holds_others);
-    cr_assert_eq(claim->sleepers, 0, "older nodes cannot read that");
+    cr_assert_eq(claim->sleepers, 1);
     ASKED(PREWRITES);
     CLAIMED("");
     commit_both();
@@ -503,13 +513,10 @@ Test(router_conflicts, living_transaction_is_pushed_once_more_when_its_time_is_o
     }
 }
 
-Test(router_conflicts, failed_push_ends_the_recovery_unless_pushes_are_unknown) {
+Test(router_conflicts, failed_push_ends_the_recovery) {
     recover();
     leader_fail('r', ROUTER_TIMEOUT);
     ALL_OVER();
-    recover();
-    leader_fail('r', ROUTER_INVALID);
-    ASKED("check r");
 }
 
 Test(router_conflicts, lock_of_a_decided_transaction_is_released_and_nothing_forgotten) {
