@@ -73,7 +73,7 @@ static bool complete_node(const struct console_node *node, uint64_t now_us,
                           struct placement_report_node *reported, cJSON *object) {
     enum console_hearing hearing =
         node && !is_outdated(node, reported, now_us) ? node->hearing : CONSOLE_NOT_ASKED;
-    reported->probe.answers = hearing != CONSOLE_NOT_ASKED && hearing != CONSOLE_SILENT;
+    reported->probe.answers = hearing == CONSOLE_TOLD;
     reported->probe.has_problem = node && node->problem.len > 0;
     if (hearing == CONSOLE_NOT_ASKED)
         json_add_null(object, "answers");

@@ -131,10 +131,9 @@ static void answered(void *ctx, const struct rpc_status *status,
         take(node, activity);
     } else {
         collector->column.nodes_missing++;
-        node->hearing = status->code == RPC_UNIMPLEMENTED ? CONSOLE_TOO_OLD : CONSOLE_SILENT;
-        if (node->hearing == CONSOLE_SILENT)
-            buf_printf(&node->problem, "%s: %.*s", rpc_code_name(status->code),
-                       (int)status->text.len, (const char *)status->text.data);
+        node->hearing = CONSOLE_SILENT;
+        buf_printf(&node->problem, "%s: %.*s", rpc_code_name(status->code), (int)status->text.len,
+                   (const char *)status->text.data);
     }
     if (--collector->unanswered == 0) end_round(collector);
 }

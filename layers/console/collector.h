@@ -25,8 +25,7 @@ struct console_node_figures {
 
 enum console_hearing {
     CONSOLE_NOT_ASKED,
-    CONSOLE_SILENT,  /* the call failed */
-    CONSOLE_TOO_OLD, /* it answers, but its program does not know the question */
+    CONSOLE_SILENT, /* the call failed */
     CONSOLE_TOLD,
 };
 

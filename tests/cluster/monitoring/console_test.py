@@ -5,11 +5,9 @@
 # Only in CI: it needs several seconds of processor time.
 
 import collections
-import concurrent.futures
 import contextlib
 import json
 import os
-import pathlib
 import pty
 import re
 import select
@@ -135,19 +133,6 @@ def slow_down_writes():
     c.placement.pause()  # they wait for their timestamps
     time.sleep(1.5 / cluster.BURSTS_PER_S)  # so that a burst comes meanwhile
     c.placement.resume()
-
-
-@contextlib.contextmanager
-def older_node():
-    """At the address of the first node, with its certificate. It knows no method."""
-    ca, key, certificate = (pathlib.Path(c.certs("node1"), name).read_bytes() for name in ("ca.crt", "tls.key", "tls.crt"))
-    server = grpc.server(concurrent.futures.ThreadPoolExecutor(1))
-    server.add_secure_port(f"127.0.0.1:{c.nodes[0].port}", grpc.ssl_server_credentials([(key, certificate)], ca, True))
-    server.start()
-    try:
-        yield
-    finally:
-        server.stop(None).wait()
 
 
 def top(*options, placement=None):
@@ -399,12 +384,6 @@ class Console(unittest.TestCase):
         wait_api("routers", lambda r: r["routers"][0]["activity"] is None)
         self.assertIn("writes/s -   reads/s -", top()[1])
         self.assertEqual({segment["leader_node"] for segment in api("keyspace")["segments"]}, {0})
-
-    def test_8_an_older_node_answers_without_figures(self):
-        with older_node():
-            node = wait_api("nodes", lambda n: n["nodes"][0]["answers"]
-                            or "UNIMPLEMENTED" in (n["nodes"][0]["problem"] or "").upper())["nodes"][0]
-        self.assertEqual((node["answers"], node["problem"], node["activity"]), (True, None, None))
 
     def test_8_a_node_that_gets_a_name_is_shown_by_it(self):
         self.assertEqual(api("overview")["node_names"], [{"id": 1, "name": "node1"}])
