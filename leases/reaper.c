@@ -91,8 +91,8 @@ static void look(struct lease_reaper *reaper, struct range_store *store, uint64_
         span_of(link)->is_led = false;
         if (restored) end_span(reaper, span_of(link));
     }
-    /* The cluster version comes with the moment of a restore, which renews every timer. */
-    if (range_store_version(store) != CLUSTER_VERSION_UNKNOWN && range_store_takes_writes(store))
+    /* Only placement knows of a restore, which renews every timer. */
+    if (range_store_is_informed(store) && range_store_takes_writes(store))
         range_store_status(store, note_range, reaper);
     LIST_FOR_EACH (link, &reaper->spans) {
         struct lease_span *span = span_of(link);

@@ -155,8 +155,7 @@ uint64_t lease_sweeper_turn(struct lease_sweeper *sweeper, struct range_store *s
         sweeper->pass_us = now + period_us(sweeper);
         sweeper->now_ts = 0;
         /* Until placement has answered, the window may be shorter than the cluster's. */
-        if (range_store_version(store) != CLUSTER_VERSION_UNKNOWN)
-            range_store_status(store, add_spans, sweeper);
+        if (range_store_is_informed(store)) range_store_status(store, add_spans, sweeper);
     }
     while (sweeper->span_count > 0 && !range_store_takes_writes(store))
         drop_span(sweeper);

@@ -21,7 +21,6 @@ struct ledger_env {
     /* Asks for ledger_call_resume after so long, or for ledger_call_cancel. It gets the `ctx` of
      * ledger_submit. NULL: no call waits for a moment that is ahead, and no batch for a limit. */
     void (*pause)(void *ctx, struct ledger_call *call, uint64_t pause_us);
-    uint32_t cluster_version;  /* it chooses the formats of rows */
     struct slice user;         /* the caller, for the records; borrowed. Empty: nobody is named. */
     const struct clock *clock; /* for the time of day. NULL: deadlines go by the oracle alone. */
 };

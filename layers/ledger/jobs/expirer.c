@@ -518,8 +518,7 @@ static bool follow_wall_clock(struct ledger_expirer *expirer) {
 static void look(struct ledger_expirer *expirer, struct range_store *store) {
     const uint64_t restore_phase = range_store_restore_phase(store);
     const bool could_write = expirer->may_write;
-    expirer->may_write =
-        range_store_version(store) != CLUSTER_VERSION_UNKNOWN && range_store_takes_writes(store);
+    expirer->may_write = range_store_is_informed(store) && range_store_takes_writes(store);
     const bool knows_all = range_deadlines_take(store, take_notice, expirer) &&
                            restore_phase == expirer->restore_phase &&
                            could_write == expirer->may_write;

@@ -27,7 +27,6 @@
 #include "layers/ledger/rows/keys.h"
 #include "txn/command.h"
 
-#define LEDGER_CATALOG_CLUSTER_VERSION 10U
 #define LEDGER_CATALOG_BYTES_MAX 24576U /* of the value */
 
 /* Never renumbered. Each tag's comment lays out its bytes, or names the header that does. Tags
@@ -45,10 +44,6 @@ struct ledger_catalog_entry {
     uint64_t version;    /* of the row that was read; 0: there was none */
     struct slice fields; /* encoded; only the functions below read and write them */
 };
-
-static inline bool ledger_catalog_is_on(uint32_t cluster_version) {
-    return cluster_version >= LEDGER_CATALOG_CLUSTER_VERSION;
-}
 
 struct slice ledger_catalog_key(struct arena *arena, struct slice ledger); /* of a valid name */
 struct ledger_span ledger_catalog_span(struct arena *arena);               /* of all entries */

@@ -148,7 +148,6 @@ static struct ledger_serving *serving_new(const struct route *route, struct rpc_
     serving->env =
         (struct ledger_env){route->service->memory, kv_access_port(&serving->caller), begin_pause};
     serving->env.clock = clock_system();
-    serving->env.cluster_version = router_cluster_version(backend->router);
     if (rpc_call_principal(call)->kind == PRINCIPAL_USER)
         serving->env.user = slice_from_text(rpc_call_principal(call)->name);
     serving->request.op = route->method->op;
@@ -191,12 +190,6 @@ static bool read_request(struct ledger_serving *serving, const ProtobufCMessage 
     return false;
 }
 
-static enum router_code admit(struct ledger_serving *serving, struct buf *error) {
-    const enum router_code code =
-        router_check_feature(serving->service->backend->router, FEATURE_ACCOUNTS, error);
-    return code != ROUTER_OK ? code : ledger_serving_admit(serving, &serving->request, error);
-}
-
 static void refuse(struct ledger_serving *serving, enum router_code code, struct slice text) {
     const struct ledger_reply failure = ledger_refusal(code, text);
     ledger_serving_fail(serving, &failure);
@@ -216,7 +209,7 @@ static void on_call(void *ctx, struct rpc_call *call, struct slice bytes) {
                                           ledger_message_limits_of(route->method->request), bytes,
                                           &error, &message) == STATUS_OK &&
         read_request(serving, message, &error))
-        code = admit(serving, &error);
+        code = ledger_serving_admit(serving, &serving->request, &error);
     charge(serving, serving->arena.used_bytes);
     if (code != ROUTER_OK)
         refuse(serving, code, slice_from_buf(&error));

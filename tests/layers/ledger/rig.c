@@ -178,9 +178,6 @@ void rig_submit(struct rig_call *call) {
     const struct ledger_env env = {state.memory,
                                    {call, submit_for_call, now_us},
                                    pause_call,
-                                   .cluster_version = call->cluster_version > 0
-                                                          ? call->cluster_version
-                                                          : CLUSTER_VERSION_NEWEST,
                                    .user = call->user,
                                    .clock = solo.store->clock};
     call->request.deadline_us = solo.now_us + TIMEOUT_US;

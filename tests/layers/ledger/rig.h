@@ -14,9 +14,8 @@ enum rig_loss { RIG_LOSES_NOTHING, RIG_LOSES_WRITE, RIG_LOSES_ANSWER };
 
 struct rig_call {
     struct ledger_request request;
-    struct slice user;        /* "reader" has `read`, and "clerk" has `ledger`; empty: no check */
-    enum rig_loss loss;       /* of its writes */
-    uint32_t cluster_version; /* that its server knows; 0: the newest */
+    struct slice user;  /* "reader" has `read`, and "clerk" has `ledger`; empty: no check */
+    enum rig_loss loss; /* of its writes */
     ledger_done_fn *done;
     void *ctx;
     struct account *account; /* whose limits it counts against; NULL: none */

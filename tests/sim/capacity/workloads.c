@@ -240,7 +240,6 @@ static void on_ledger_answered(void *ctx, const struct ledger_reply *reply) {
 static void call_ledger(struct capacity_operation *operation) {
     const struct ledger_env env = {.memory = operation->server->ledger_memory,
                                    .port = port_of(operation),
-                                   .cluster_version = CLUSTER_VERSION_NEWEST,
                                    .clock = &operation->load->cluster->clock};
     operation->ledger.request.ledger = SLICE_LITERAL(LEDGER_NAME);
     operation->ledger.request.deadline_us = operation->deadline_us;

@@ -71,7 +71,6 @@ static void submit(void *ctx, const struct router_request *request, router_done_
 static void call(void *ctx, struct ledger_request *request, ledger_done_fn *done, void *done_ctx) {
     const struct archiving *archiving = ctx;
     const struct ledger_env env = {.memory = archiving->memory,
-                                   .cluster_version = CLUSTER_VERSION_NEWEST,
                                    .port = books_port(archiving->job.home->control.router)};
     if (request->op == LEDGER_ARCHIVE) {
         struct books_call again = {.books = archiving->books, .request = *request};

@@ -60,7 +60,6 @@ static struct ledger_env env_of(struct books_server *server, const struct books_
     const struct slice user = call->contents[0] ? call->contents[0]->transfer.data : SLICE_EMPTY;
     return (struct ledger_env){.memory = server->memory,
                                .port = books_port(server->router),
-                               .cluster_version = CLUSTER_VERSION_NEWEST,
                                .user = user,
                                .clock = &server->clock};
 }

@@ -72,8 +72,7 @@ static void call(struct sim *sim, struct sim_timer *timer) {
         call_soon(drafter, PAUSE_US);
         return;
     }
-    const struct ledger_env env = {drafter->memory, books_port(router),
-                                   .cluster_version = CLUSTER_VERSION_NEWEST};
+    const struct ledger_env env = {drafter->memory, books_port(router)};
     request->ledger = SLICE_LITERAL(BOOKS_NAME);
     request->deadline_us = sim_deadline_us(router, SIM_SECOND_US);
     ledger_submit(&env, request, on_reply, drafter);

@@ -194,9 +194,7 @@ static void call(struct sim *sim, struct sim_timer *timer) {
         sim_timer_start(sim, timer, sim->now_us + PAUSE_US);
         return;
     }
-    const struct ledger_env env = {.memory = all->memories[number],
-                                   .port = books_port(router),
-                                   .cluster_version = CLUSTER_VERSION_NEWEST};
+    const struct ledger_env env = {.memory = all->memories[number], .port = books_port(router)};
     if (!payer->is_calling) payer->request = next_request(payer);
     payer->is_calling = true;
     payer->request.ledger = SLICE_LITERAL(BOOKS_NAME);
