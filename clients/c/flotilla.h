@@ -415,8 +415,8 @@ void flotilla_command_max(struct flotilla_command *command, struct flotilla_byte
 void flotilla_command_min(struct flotilla_command *command, struct flotilla_bytes key,
                           int64_t number);
 
-/* ---- journals (docs/journals.md). Amounts are decimal text as the store
- * writes it: "-17", without blanks, "+" or leading zeros. ---- */
+/* ---- journals (docs/journals.md). Amounts are decimal text as the store writes it: "-17", without
+ * blanks, "+" or leading zeros. ---- */
 
 struct flotilla_add_options {
     size_t size;

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/control/features.h"
 #include "cmd/admin/print.h"
 #include "program/confirm.h"
 

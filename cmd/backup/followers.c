@@ -1,6 +1,5 @@
 #include "cmd/backup/followers.h"
 
-#include "base/control/features.h"
 #include "layers/backup/agent/hold.h"
 #include "layers/backup/feed/definition.h"
 
@@ -84,9 +83,9 @@ static bool mark_feed(const struct history_hold *hold, struct maintenance *sessi
            status == STATUS_COMPACTED;
 }
 
-/* A feed is left to the ranges, which refuse it and also tell it why. A backup is
- * not: it may have read the lost ranges already, and would go on to read others in which the
- * recovery has rolled back the rest of a transaction. */
+/* A feed is left to the ranges, which refuse it and also tell it why. A backup is not: it may have
+ * read the lost ranges already, and would go on to read others in which the recovery has rolled
+ * back the rest of a transaction. */
 bool followers_break(const struct followers *followers, struct maintenance *session) {
     if (followers->facts.restoring) return true; /* the end of the restore ends all holds */
     for (uint32_t i = 0; i < followers->count; i++) {

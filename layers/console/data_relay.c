@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "base/control/features.h"
 #include "base/memory.h"
 
 #define QUERIES_MAX 16U

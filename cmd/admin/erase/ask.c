@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "base/config/quantity.h"
-#include "base/control/features.h"
 #include "base/memory.h"
 #include "cmd/admin/erase/erase.h"
 #include "cmd/admin/node_names.h"

@@ -10,7 +10,6 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/control/features.h"
 #include "base/numbers.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/erase/erase.h"

@@ -2,7 +2,6 @@
 #include "layers/backup/agent/agent.h"
 
 #include "base/assert.h"
-#include "base/control/features.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "layers/backup/agent/follow.h"

@@ -7,8 +7,7 @@
 
 #include "base/containers/arena.h"
 
-/* A backup of an earlier cluster version has no `stored_ts`, and its switch handed over no feeds.
- */
+/* A backup of a lower version has no `stored_ts`, and its switch handed over no feeds. */
 #define BACKUP_STORED_TS_CLUSTER_VERSION 8U
 #define BACKUP_SEAMLESS_CLUSTER_VERSION 8U
 

@@ -1,6 +1,5 @@
 #include "layers/backup/feed/position.h"
 
-#include "base/control/features.h"
 #include "base/table.h"
 #include "layers/backup/feed/owner.h"
 

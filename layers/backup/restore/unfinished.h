@@ -1,5 +1,5 @@
-/* The record of an unfinished restore of plain keys. It is a reserved
- * row (txn/reserved.h), stored before the first key and deleted after the last.
+/* The record of an unfinished restore of plain keys. It is a reserved row (txn/reserved.h), stored
+ * before the first key and deleted after the last.
  *
  *   name    'R' ‖ a checksum of the destination, as ten bytes with bit 7 set
  *   value   format u8 (1) ‖ what to do about existing keys u8 (enum backup_existing) ‖

@@ -1,6 +1,5 @@
 /* Makes a new cluster a standby, in two restores. The first only closes it (SHUT), since a whole
  * copy may be hours away, and a client could mistake it for its primary until then. */
-#include "base/control/features.h"
 #include "layers/backup/standby/steps.h"
 
 #define REFUSED_COPIES_MAX 3U /* another follower closes, begins, and finishes */

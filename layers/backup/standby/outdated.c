@@ -1,6 +1,5 @@
 /* A standby whose primary was upgraded first. Its follower waits, and tells placement the cure. It
  * sends no heartbeat meanwhile, so a spare with a newer binary takes over. */
-#include "base/control/features.h"
 #include "layers/backup/standby/steps.h"
 
 static bool is_behind(const struct backup_standby *standby) {

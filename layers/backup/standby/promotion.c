@@ -3,7 +3,6 @@
  * meets a gap, damage or a newer version while all can still stay as it is.
  *
  * A drill leaves out that step, so the primary never hears of it. */
-#include "base/control/features.h"
 #include "layers/backup/standby/steps.h"
 
 /* A client of the pair may be repeating a write at the standby. A drill stays closed for so many

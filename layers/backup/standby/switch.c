@@ -7,7 +7,6 @@
  * needs. DEMOTE's answer has a timestamp above every write, since the oracle tells the demotion
  * with all later ones. A backup passes that timestamp only when the locks below it are resolved,
  * which its agent sees to. */
-#include "base/control/features.h"
 #include "layers/backup/standby/steps.h"
 
 /* A follower looks for a call every 50 polls at least, and may have to answer an old one first. */

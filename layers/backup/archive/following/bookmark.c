@@ -1,7 +1,6 @@
 /* A standby's bookmark is an object whose name has its id and its moment (names.h). An older one is
  * removed only when a listing shows a later one, so a prune always finds one, also where listings
- * trail. It contains a newline and a version u32, which standbys below cluster version 9 left out.
- */
+ * trail. It contains a newline and a version u32, which is missing before cluster version 9. */
 #include "base/memory.h"
 #include "layers/backup/archive/following/following.h"
 #include "layers/backup/archive/state.h"
