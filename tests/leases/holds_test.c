@@ -30,7 +30,7 @@ Test(holds, lapses_once_and_refuses_a_late_confirmation) {
     EXPECT(NOT_FOUND, HOLD_CONFIRM, .id = 7, .command = add("sold", 3, ""));
     EXPECT(NOT_FOUND, HOLD_RELEASE, .id = 7);
     cr_assert_str_eq(rig_get("free"), "10");
-    cr_assert_eq(rig_rows(), 1);
+    cr_assert_eq(rig_rows(), 2, "the counter, and the hold's end");
 }
 
 Test(holds, are_released_and_lapse_though_their_routers_have_filled_up) {
@@ -121,7 +121,7 @@ Test(holds, a_refused_give_back_stays_until_it_is_tried_again) {
     cr_assert_eq(rig_put("free", "-5", 0), TXN_DONE);
     EXPECT(DONE, HOLD_RELEASE, .id = 7);
     cr_assert_str_eq(rig_get("free"), "-2");
-    cr_assert_eq(rig_rows(), 1);
+    cr_assert_eq(rig_rows(), 2, "the counter, and the hold's end");
 }
 
 Test(holds, a_give_back_does_not_bring_a_deleted_key_back) {
@@ -213,7 +213,13 @@ static void race_under_faults(uint64_t seed) {
     }
     cr_assert(confirmed <= sold && sold <= confirmed + unknown, "seed %lu", seed);
     cr_assert_eq(strtol(rig_get("free"), NULL, 10) + sold, 100, "seed %lu", seed);
-    cr_assert_eq(rig_rows(), 1 + (sold > 0), "seed %lu", seed);
+    uint32_t ends = 0;
+    for (int i = 0; i < HOLDS; i++) {
+        const enum lease_hold_state state = ASK(HOLD_GET, .id = i + 1)->reply.state;
+        ends += state == LEASE_HOLD_CONFIRMED || state == LEASE_HOLD_RELEASED ||
+                state == LEASE_HOLD_LAPSED;
+    }
+    cr_assert_eq(rig_rows(), 1 + (sold > 0) + ends, "seed %lu", seed);
     rig_done();
 }
 

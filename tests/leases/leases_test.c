@@ -6,8 +6,11 @@
 #include "storage/mvcc.h"
 #include "tests/leases/rig.h"
 
+#define LOGGED_MS (RANGE_RENEW_TTL_MS_MAX + 1000) /* such a lease is renewed by a write */
+
 static void start(void) {
     rig_start(1);
+    rig_run_ms(1000); /* the reaper has seen its range, and so inherits no lease */
 }
 
 TestSuite(leases, .init = start, .fini = rig_done);
@@ -68,7 +71,8 @@ Test(leases, a_renewal_overtakes_the_reaper) {
 }
 
 Test(leases, a_late_renewal_revives_nothing) {
-    lease_a(1000);
+    lease_a(LOGGED_MS);
+    rig_run_ms(LOGGED_MS - 1000);
     struct answer *renewal = SUBMIT(KEEP_ALIVE, .id = 7);
     delay_next_write(&rig.client);
     rig_run_ms(2200);
@@ -117,8 +121,10 @@ Test(leases, a_revocation_is_audited_whatever_becomes_of_its_request) {
 
 /* The reaper has closed the lease, and its deletion of the key is delayed. */
 static void stall_before_deleting(const char *key) {
-    EXPECT(DONE, GRANT, .id = 7, .ttl_ms = 1000);
+    EXPECT(DONE, GRANT, .id = 7, .ttl_ms = LOGGED_MS);
     cr_assert_eq(rig_put(key, "1", 7), TXN_DONE);
+    rig_run_ms(LOGGED_MS - 500);
+    rig.reaping.writes = 0;
     for (int i = 0; i < 5000 && rig.reaping.writes == 0; i++)
         rig_run_ms(1);
     delay_next_write(&rig.reaping);

@@ -181,7 +181,7 @@ static void expect_own_fates(void) {
     run_ms(2000);
     cr_assert(fates[LEASE_GIVE_BACK_DONE] == 12 && fates[LEASE_GIVE_BACK_REFUSED] == 38);
     cr_assert_eq(reports[40].refusal, TXN_REFUSED_BOUND);
-    cr_assert_eq(reports[41].refusal, TXN_REFUSED_NOT_A_NUMBER);
+    cr_assert_eq(reports[41].refusal, TXN_REFUSED_MISSING);
     cr_assert_str_eq(rig_get("free"), "999");
     cr_assert_str_eq(rig_get("gone"), "");
     cr_assert_eq(ASK(HOLD_LIST)->reply.count, 38);

@@ -208,7 +208,7 @@ Test(router_positions, failures_in_a_row_are_followed_by_growing_pauses) {
     begin("bf", 10);
     for (int round = 0; round < 2; round++) {
         for (uint64_t us = 2 * MS; us <= 8 * MS; us *= 2) {
-            REPLY(TAKE(1), BUSY, .retry_after_us = 9000 * MS);
+            REPLY(TAKE(1), BUSY, .retry_after_us = 90000 * MS);
             uint64_t due_us = owner.due_us;
             cr_assert(due_us > wire.now_us + us / 2 && due_us <= wire.now_us + us + 1);
             turn();

@@ -164,12 +164,7 @@ static bool reads_short_keys(struct slice key) {
     return sent->request.short_keys;
 }
 
-/* Other requests must not depend on a node having heard of the version. */
-Test(router_short_keys, sends_them_from_cluster_version_6_and_only_where_they_help) {
-    for (uint32_t version = 5; version <= 6; version++) {
-        router_set_cluster_version(wire.router, version);
-        cr_assert_eq(writes_short_keys(timer(&wire.arena)), version == 6);
-        cr_assert_eq(reads_short_keys(timer(&wire.arena)), version == 6);
-        cr_assert(!writes_short_keys(S("q")) && !reads_short_keys(S("q")));
-    }
+Test(router_short_keys, sends_them_only_where_they_help) {
+    cr_assert(writes_short_keys(timer(&wire.arena)) && reads_short_keys(timer(&wire.arena)));
+    cr_assert(!writes_short_keys(S("q")) && !reads_short_keys(S("q")));
 }

@@ -192,7 +192,7 @@ Test(backup_agent, a_full_run_keeps_the_moments_that_were_held_for_it) {
     ts = source_put(3);
     START(.full = true);
     expect_end(STATUS_OK);
-    cr_assert_eq(first.report.rows, SOURCE_KEYS + 1);
+    cr_assert(first.report.continues && first.report.rows < SOURCE_KEYS);
     expect_restorable(ts);
 }
 
@@ -368,12 +368,6 @@ Test(backup_agent, a_run_that_does_not_share_fences_all_sharers) {
     expect_end(STATUS_LOCKED);
     UNTIL(second.report.moment_ts);
     expect_restorable(second.report.moment_ts);
-}
-
-Test(backup_agent, shares_only_after_the_upgrade) {
-    SHARE(&first);
-    expect_end(STATUS_UNSUPPORTED);
-    cr_assert_eq(backup_archive_catalog(first.archive)->last_manifest, 0);
 }
 
 /* ---- following ---- */

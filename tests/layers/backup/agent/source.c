@@ -93,13 +93,13 @@ static void answer(struct call asked) {
     struct control_request request;
     ASSERT(control_request_decode(slice_from_buf(&asked.request), &request) == STATUS_OK);
     struct control_reply reply = {
-        .status = apply(&request), .text = SLICE_LITERAL("no"), .holds = &source.hold, .digest = 1};
+        .status = apply(&request), .text = SLICE_LITERAL("no"), .holds = &source.hold};
     reply.facts = (struct control_facts){.now_ts = next_ts(),
                                          .cluster_id = 7,
                                          .cluster_version = CLUSTER_VERSION_OLDEST,
                                          .permitted_ts = permitted_ts};
     reply.hold_count = source.hold.generation > 0;
-    if (source.users_change) reply.digest = reply.facts.now_ts;
+    if (request.op == CONTROL_BACKUP) reply.digest = source.users_change ? reply.facts.now_ts : 1;
     if (request.digest != reply.digest)
         reply.backup = request.addition_bytes_max ? SLICE_LITERAL("\0a") : SLICE_LITERAL("users");
     if (prng_unit(&source.prng) < source.replies_lost) reply.status = STATUS_TIMEOUT;

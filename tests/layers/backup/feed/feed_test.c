@@ -210,15 +210,14 @@ static void answer_scan(const char *from, const char *resume) {
     pass(MARK_US);
 }
 
-Test(feed, a_scan_is_repeated_until_all_of_it_is_delivered) {
+Test(feed, a_scan_goes_on_until_all_of_it_is_delivered) {
     world.config.definition.scan = true;
-    for (int run = 0; run < 2; run++) {
-        start();
-        answer_scan("b", "b2");
-        acknowledge(1, 0);
-        pass(MARK_US);
-        cr_assert_eq(world.hold.progress_ts, 0);
-    }
+    start();
+    answer_scan("b", "b2");
+    acknowledge(1, 0);
+    pass(MARK_US);
+    cr_assert_eq(world.hold.progress_ts, 0);
+    start();
     answer_scan("b2", "");
     acknowledge(1, 10);
     start();

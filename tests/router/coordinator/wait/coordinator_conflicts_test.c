@@ -197,6 +197,7 @@ Test(router_conflicts, turn_passes_to_a_higher_priority_after_a_failed_attempt) 
     leader_write_as(TXN_PRIORITY_HIGH, "=e =h");
     leader_say_locked('h', lock_of("h", OLDER));
     roll_back();
+    wake_up();
     leader_pass(DELAY_CLEAN_UP_US);
     leader_pass(0);
     ASKED("prewrite e =e; prewrite h =h");
