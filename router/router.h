@@ -339,13 +339,7 @@ uint32_t router_cluster_version(const struct router *router); /* known once a ma
 static inline bool router_has(const struct router *router, enum feature feature) {
     return feature_is_on(feature, router_cluster_version(router));
 }
-/* As feature_check: OK, UNAVAILABLE while the version is not known, or INVALID. */
-static inline enum router_code router_check_feature(const struct router *router,
-                                                    enum feature feature, struct buf *error) {
-    enum status status = feature_check(feature, router_cluster_version(router), error);
-    if (status == STATUS_OK) return ROUTER_OK;
-    return status == STATUS_UNAVAILABLE ? ROUTER_UNAVAILABLE : ROUTER_INVALID;
-}
+
 struct router_range {
     struct range_descriptor descriptor;
     uint64_t leader_node; /* 0: unknown */

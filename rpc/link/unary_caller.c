@@ -123,8 +123,7 @@ static bool is_too_old(const struct call *call) {
 static struct rpc_unary_outcome outcome_of(const struct call *call) {
     return (struct rpc_unary_outcome){
         .status = {call->code, slice_from_buf(&call->text), call->reason},
-        .in_doubt = call->given.writes && (call->in_doubt || !list_empty(&call->attempts)),
-        .is_too_old = is_too_old(call)};
+        .in_doubt = call->given.writes && (call->in_doubt || !list_empty(&call->attempts))};
 }
 
 static void finish(struct call *call, struct rpc_unary_outcome outcome) {

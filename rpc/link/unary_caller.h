@@ -28,7 +28,6 @@ struct rpc_unary_outcome {
     struct slice response;    /* of a final OK */
     bool is_final;            /* false: the time is over, or the call was cancelled */
     bool in_doubt;            /* then even a final refusal does not say that nothing was done */
-    bool is_too_old;          /* the server or the cluster lacks the method */
 };
 
 struct rpc_unary_call {
