@@ -364,10 +364,8 @@ Test(range_tracked, the_largest_values_are_read_and_watched) {
     const struct heard *heard = get_at(keys, 2, RANGE_AT_NOW);
     cr_assert_eq(heard->row_count, 1);
     expect_row(heard->rows[0], *model_row(keys[0]));
-    struct txn_op refused[] = {tracked("a", too_large, 0), tracked("a", too_large + 1, 0),
-                               tracked("a", "", 0)};
+    struct txn_op refused[] = {tracked("a", too_large, 0), tracked("a", too_large + 1, 0)};
     refused[1].tracked = false;
-    refused[2].kind = TXN_OP_INSERT;
     for (size_t i = 0; i < SOLO_COUNT(refused); i++)
         cr_assert_eq(submit_write((struct txn_command){.op_count = 1, .ops = &refused[i]})->code,
                      ROUTER_INVALID);

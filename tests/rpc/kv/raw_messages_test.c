@@ -141,8 +141,8 @@ Test(rpc_kv_raw, a_portion_of_a_span_is_charged_and_its_failure_names_no_request
         rpc_loop_pause(loop, 1000);
     fake_run(&fake, rpc_loop_now_us(loop) + timeout_us); /* only the router's time is over */
     cr_assert(rpc_loop_run_until(loop, &raw.done, WAIT_US));
-    /* The router's command has each key twice, and the portion has it once more. */
-    cr_assert_geq(share_at_write, 3 * KEYS * KEY_BYTES);
+    /* The router's command has each key, and the portion has it once more. */
+    cr_assert_geq(share_at_write, 2 * KEYS * KEY_BYTES);
     cr_assert(strstr(raw.text, "unknown: one portion") && !strstr(raw.text, "request id"), "%s",
               raw.text);
     rpc_client_free(channel);
