@@ -66,7 +66,7 @@ static struct txn_command reservation(struct lease_call *call, const struct leas
     return command;
 }
 
-static const struct txn_op *step_in_ledger(const struct lease_timer *timer) {
+static const struct txn_op *step_lacking_consent(const struct lease_timer *timer) {
     const struct txn_op *step = txn_ops_lacking_consent(timer->steps, timer->step_count);
     if (!step) step = txn_ops_lacking_consent(timer->on_release.ops, timer->on_release.count);
     if (!step) step = txn_ops_lacking_consent(timer->on_lapse.ops, timer->on_lapse.count);
@@ -75,13 +75,13 @@ static const struct txn_op *step_in_ledger(const struct lease_timer *timer) {
 
 /* Nodes see the steps only when the hold ends, so the safeguards judge them here. */
 static void send_reservation(struct lease_call *call, const struct lease_timer *timer) {
-    const struct txn_op *step = step_in_ledger(timer);
+    const struct txn_op *step = step_lacking_consent(timer);
     if (!step) {
         lease_call_write(call, reservation(call, timer), call->request.user, reserved);
         return;
     }
     struct buf refusal = {0};
-    txn_safeguards_explain(&refusal, step->key);
+    range_protected_explain(router_protected_prefix(call->env.router), step->key, &refusal);
     lease_call_fail(call, ROUTER_INVALID, slice_from_buf(&refusal));
     buf_done(&refusal);
 }

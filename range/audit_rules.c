@@ -25,24 +25,14 @@ static const struct access_row *rule_of(struct access_rows rules, struct slice k
     return NULL;
 }
 
-/* The end row of a pending transfer (layers/ledger/rows/keys.h), which each of its later steps
- * replaces.
- */
-static bool is_end_of_transfer(struct slice key) {
-    const struct slice suffix = SLICE_LITERAL("/end");
-    const uint8_t *slash = key.len > suffix.len ? memchr(key.data, '/', key.len) : NULL;
-    return slash && slice_equal(slice_make(key.data + key.len - suffix.len, suffix.len), suffix) &&
-           slash[1] == 't';
-}
-
 bool range_audit_command(const struct range_auditor *auditor, const struct txn_command *command) {
     if (auditor->rules.count == 0 || txn_is_status_probe(command)) return true;
     bool has_room = false; /* asked once, so that no command is too large for the log */
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
         if (range_op_appends(op) || txn_key_is_reserved(op->key)) continue;
-        /* A ledger puts other rows only to open, change, import or archive an account. */
-        if (op->is_bookkeeping && (op->kind != TXN_OP_PUT || is_end_of_transfer(op->key))) continue;
+        if (op->is_bookkeeping && !range_protected_is_audited(auditor->protected_prefix, op))
+            continue;
         const struct access_row *rule = rule_of(auditor->rules, op->key);
         if (!rule) continue;
         has_room = has_room || audit_has_room_for_data();

@@ -9,6 +9,7 @@
 
 #include "base/access/access_rows.h"
 #include "base/access/audit.h"
+#include "range/protocol/protected_prefix.h"
 #include "txn/command.h"
 
 #define RANGE_NO_AUDIT_ROOM "the audit log has no room for this request; retry after a pause"
@@ -18,6 +19,7 @@ struct range_auditor {
     /* Adds the caller, and hands it to the log. */
     void (*record)(const void *ctx, const struct audit_event *event);
     const void *ctx;
+    const struct range_protected_prefix *protected_prefix; /* borrowed; may be NULL */
 };
 
 /* One record for each operation under a rule that `append` would not allow. */

@@ -91,6 +91,7 @@ range_sources = files(
   'protocol/forward_message.c',
   'protocol/import_message.c',
   'protocol/key_group.c',
+  'protocol/protected_prefix.c',
   'protocol/renew_message.c',
   'protocol/reply.c',
   'protocol/request.c',

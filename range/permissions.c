@@ -88,14 +88,14 @@ bool range_op_expires(const struct txn_op *op) {
 bool range_op_appends(const struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
     return (traits->inserts || (traits->adds && op->journal)) && !range_op_expires(op) &&
-           !is_entry(op->key) && !txn_key_lies_in_ledger(op->key);
+           !is_entry(op->key) && !txn_key_is_protected(op->key);
 }
 
 /* The end of a hold sends an inserting step as the put of a key that must be absent. A user's own
  * command is no part, and is checked before it names reserved keys. */
 static bool is_inserting_step(const struct txn_command *command, const struct txn_op *op) {
     if (!(command->reserved || command->part) || !txn_op_is_blind_put(op) || is_entry(op->key) ||
-        txn_key_lies_in_ledger(op->key))
+        txn_key_is_protected(op->key))
         return false;
     for (const struct txn_op *before = command->ops; before < op; before++)
         if (slice_equal(before->key, op->key)) return false;

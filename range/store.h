@@ -24,6 +24,7 @@
 #include "raft/raft.h"
 #include "range/compared.h"
 #include "range/protocol/descriptor.h"
+#include "range/protocol/protected_prefix.h"
 #include "range/protocol/request.h"
 #include "storage/engine.h"
 
@@ -139,6 +140,7 @@ struct range_store_config {
      * this node apart by. */
     uint64_t seed;
     uint64_t slow_us; /* writes that take so long here are logged with their stages; 0: none */
+    const struct range_protected_prefix *protected_prefix; /* borrowed; may be NULL */
 };
 
 /* Recovers every range that the engine holds. CORRUPTION, IO, MISMATCH: `error` says which and the

@@ -94,6 +94,10 @@ void router_submit_narrowed(struct router *router, const struct router_request *
     router_submit(router, &narrowed, now_us, done, ctx);
 }
 
+const struct range_protected_prefix *router_protected_prefix(const struct router *router) {
+    return router->config.protected_prefix;
+}
+
 /* Batches begin last, so that they have all writes of this flush. */
 static bool has_frames(struct router *router, bool outermost) {
     while (outermost && (router_coordinator_send_forwards(router->coordinator) ||

@@ -10,6 +10,7 @@
 
 #include "base/control/delays.h"
 #include "base/control/features.h"
+#include "range/protocol/protected_prefix.h"
 #include "range/protocol/request.h"
 #include "range/protocol/unfit_nodes.h"
 #include "txn/locks/priority.h"
@@ -73,6 +74,7 @@ struct router_config {
     const _Atomic int64_t *process_group_members;
     struct delays delays;
     bool plaintext; /* its callers may be anybody: users may repeat their keyed writes */
+    const struct range_protected_prefix *protected_prefix; /* borrowed; may be NULL */
 };
 
 enum router_code {
@@ -307,6 +309,8 @@ void router_submit(struct router *router, const struct router_request *request, 
  * the cluster has added them to the user's (lease_attach). */
 void router_submit_narrowed(struct router *router, const struct router_request *request,
                             uint64_t now_us, router_done_fn *done, void *ctx);
+/* That of its config. */
+const struct range_protected_prefix *router_protected_prefix(const struct router *router);
 /* Sends the frames gathered since the last flush: call it once after a batch of events. */
 void router_flush(struct router *router, uint64_t now_us);
 /* Retries, time-outs. */

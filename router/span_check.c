@@ -3,12 +3,14 @@
 #include "base/assert.h"
 #include "txn/safeguards.h"
 
-void router_span_check_init(struct router_span_check *check, struct slice start, struct slice end) {
+void router_span_check_init(struct router_span_check *check,
+                            const struct range_protected_prefix *protected_prefix,
+                            struct slice start, struct slice end) {
     const struct slice first = SLICE_LITERAL(ACCESS_LEDGER_PREFIX);
     const struct slice behind = SLICE_LITERAL(ACCESS_LEDGER_END);
     if (slice_compare(start, first) < 0) start = first;
     if (end.len == 0 || slice_compare(end, behind) > 0) end = behind;
-    *check = (struct router_span_check){0};
+    *check = (struct router_span_check){.protected_prefix = protected_prefix};
     if (slice_compare(start, end) >= 0) return;
     check->scans = true;
     buf_assign(&check->start, start);
@@ -37,7 +39,7 @@ bool router_span_check_take(struct router_span_check *check, const struct router
     ASSERT(check->scans && reply->code == ROUTER_OK);
     if (reply->row_count > 0) {
         buf_clear(&check->refusal);
-        txn_safeguards_explain(&check->refusal, reply->rows[0].key);
+        range_protected_explain(check->protected_prefix, reply->rows[0].key, &check->refusal);
         return false;
     }
     check->scans = reply->more;

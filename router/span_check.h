@@ -1,4 +1,4 @@
-/* Looks for a row of a ledger in a span, so that the safeguards (txn/safeguards.h) refuse the
+/* Looks for a protected row in a span, so that the safeguards (txn/safeguards.h) refuse the
  * span's deletion before that begins. This only says which scan comes next, and its owner sends
  * that. */
 #ifndef FLOTILLA_ROUTER_SPAN_CHECK_H
@@ -12,11 +12,14 @@ struct router_span_check {
     bool scans;         /* false: it is over, and the deletion may begin */
     struct buf refusal; /* of the last answer that has shown a row */
     /* ---- private ---- */
+    const struct range_protected_prefix *protected_prefix;
     struct buf start, end; /* what remains to be scanned */
 };
 
-/* An empty `end` is no end. If no ledger can lie there, it is over at once. */
-void router_span_check_init(struct router_span_check *check, struct slice start, struct slice end);
+/* An empty `end` is no end. If no protected row can lie there, it is over at once. */
+void router_span_check_init(struct router_span_check *check,
+                            const struct range_protected_prefix *protected_prefix,
+                            struct slice start, struct slice end);
 /* Afterwards it is over. */
 void router_span_check_done(struct router_span_check *check);
 

@@ -23,7 +23,8 @@ void router_span_delete_init(struct router_span_delete *deletion,
                                             .may_damage_ledgers = config->may_damage_ledgers};
     arena_init(&deletion->arena, 0);
     if (!config->may_damage_ledgers)
-        router_span_check_init(&deletion->check, config->start, config->end);
+        router_span_check_init(&deletion->check, config->protected_prefix, config->start,
+                               config->end);
 }
 
 void router_span_delete_done(struct router_span_delete *deletion) {
@@ -178,7 +179,7 @@ static struct router_reply without_advice(struct router_reply failure) {
     return failure;
 }
 
-/* The check's first scan dates the deletion, so a ledger that it cannot see is too new to go. */
+/* The check's first scan dates the deletion, so a row that it cannot see is too new to go. */
 static struct router_reply take_check(struct router_span_delete *deletion,
                                       const struct router_reply *reply) {
     if (reply->code != ROUTER_OK) return without_advice(*reply);

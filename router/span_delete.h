@@ -8,7 +8,7 @@
  * 2. All such keys before `start` are gone.
  * 3. A portion that a guard refuses is scanned again. The key that has changed is then too new, so
  *    writers cannot hold a deletion up for ever.
- * 4. Without consent, a span with a ledger's rows is checked first (span_check.h).
+ * 4. Without consent, a span with protected rows is checked first (span_check.h).
  * 5. The guards name the scan's timestamp and the deletions say `has_value`, so replicas read no
  *    row for them. Once a scan has outlived the history, the guards name the keys' versions.
  * 6. Until then, one guard on a portion's interval stands for those of its keys. Any write in the
@@ -16,6 +16,7 @@
 #ifndef FLOTILLA_ROUTER_SPAN_DELETE_H
 #define FLOTILLA_ROUTER_SPAN_DELETE_H
 
+#include "range/protocol/protected_prefix.h"
 #include "router/router.h"
 #include "router/span_check.h"
 
@@ -26,6 +27,7 @@ struct router_span_delete_config {
     uint64_t as_of;          /* of an earlier deletion that this one resumes; 0: now */
     uint64_t nonce[2];       /* random; makes the request ids of the portions unique */
     bool may_damage_ledgers;
+    const struct range_protected_prefix *protected_prefix; /* borrowed; may be NULL */
 };
 
 struct router_span_delete {

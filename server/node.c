@@ -20,6 +20,7 @@
 #include "layers/console/data.h"
 #include "layers/console/leases.h"
 #include "layers/ledger/rows/keys.h"
+#include "layers/ledger/rows/protection.h"
 #include "layers/ledger/rpc/abandoned_ledgers.h"
 #include "layers/ledger/rpc/expiry.h"
 #include "layers/ledger/rpc/paused_ledgers.h"
@@ -273,6 +274,7 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .compare_period_ms = options->compare_period_s * 1000,
         .compare_bytes_per_s = options->compare_bytes_per_s,
         .seed = prng_seed_from_system(),
+        .protected_prefix = &ledger_protected_prefix,
     };
     const enum status status =
         range_store_open(&config, process->daemon.engine, rpc_node_transport(process->node),
@@ -486,7 +488,8 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         .placement = process->options.placement,
         .client = process->placement,
         .beside_store = true,
-        .router = {.seed = prng_seed_from_system(),
+        .router = {.protected_prefix = &ledger_protected_prefix,
+                   .seed = prng_seed_from_system(),
                    .delays = process->daemon.delays,
                    .slow_us = process->options.slow_ms * 1000,
                    .forward_nodes_min = ROUTER_FORWARD_NODES_MIN},

@@ -2,6 +2,7 @@
  * and one that is killed is replaced by starting another. */
 
 #include "base/prng.h"
+#include "layers/ledger/rows/protection.h"
 #include "layers/ledger/rpc/service.h"
 #include "router/metrics.h"
 #include "rpc/grpc/server/timing.h"
@@ -129,7 +130,8 @@ static enum status open_router(void *ctx, struct buf *error) {
     const struct router_options *options = &process->options;
     struct router_runtime_config config = {
         .placement = options->placement,
-        .router = {.default_timeout_us = options->default_timeout_ms * 1000,
+        .router = {.protected_prefix = &ledger_protected_prefix,
+                   .default_timeout_us = options->default_timeout_ms * 1000,
                    .backoff_min_us = options->backoff_min_ms * 1000,
                    .backoff_max_us = options->backoff_max_ms * 1000,
                    .attempt_timeout_us = options->attempt_timeout_ms * 1000,

@@ -1,5 +1,6 @@
-/* Raw changes of a ledger's rows: those that ledger/ has not made as bookkeeping. They are refused
- * unless they consent (docs/internals/ledgers.md).
+/* The safeguards protect the keys of one prefix, which a layer changes by operations that say
+ * `is_bookkeeping`. Any other change there is raw, and is refused unless it consents. The layer
+ * words the refusal (range/protocol/protected_prefix.h).
  *
  * Threads: any. */
 #ifndef FLOTILLA_TXN_SAFEGUARDS_H
@@ -8,13 +9,13 @@
 #include "base/access/access.h"
 #include "txn/command.h"
 
-static inline bool txn_key_lies_in_ledger(struct slice key) {
+static inline bool txn_key_is_protected(struct slice key) {
     return slice_has_prefix(key, SLICE_LITERAL(ACCESS_LEDGER_PREFIX));
 }
 
 /* Lets the operation pass the safeguards. One on any other key stays as it is. */
 static inline void txn_op_consent(struct txn_op *op) {
-    op->may_damage_ledgers = txn_key_lies_in_ledger(op->key);
+    op->may_damage_ledgers = txn_key_is_protected(op->key);
 }
 
 static inline void txn_command_consent(struct txn_command *command) {
@@ -46,14 +47,12 @@ static inline const struct txn_op *txn_ops_lacking_consent(const struct txn_op *
                                                            uint32_t count) {
     for (uint32_t i = 0; i < count; i++)
         if (!ops[i].is_bookkeeping && !ops[i].may_damage_ledgers &&
-            txn_key_lies_in_ledger(ops[i].key))
+            txn_key_is_protected(ops[i].key))
             return &ops[i];
     return NULL;
 }
 
 /* The same for a command. A question about a request id changes no row, and passes. */
 const struct txn_op *txn_safeguards_refused_op(const struct txn_command *command);
-/* Appends the refusal of a raw change to the key. */
-void txn_safeguards_explain(struct buf *text, struct slice key);
 
 #endif

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "layers/ledger/rows/catalog_requests.h"
+#include "layers/ledger/rows/protection.h"
 #include "leases/write.h"
 #include "rpc/kv/leaders.h"
 #include "rpc/router/router_runtime.h"
@@ -27,8 +28,10 @@ enum status library_route_new(struct rpc_loop *loop, const struct library_route_
                               struct buf *error, struct library_route **ret_route) {
     struct library_route route = {.loop = loop, .turn_timer.fire = on_turn};
     if (config->own_router) {
-        const struct router_runtime_config own = {.placement = config->addresses,
-                                                  .router.seed = prng_seed_from_system()};
+        const struct router_runtime_config own = {
+            .placement = config->addresses,
+            .router = {.seed = prng_seed_from_system(),
+                       .protected_prefix = &ledger_protected_prefix}};
         enum status status = router_runtime_new(loop, &own, error, &route.own);
         if (status != STATUS_OK) return status;
     } else {

@@ -2,6 +2,7 @@
 
 #include "clients/c/internal.h"
 #include "clients/c/retry.h"
+#include "layers/ledger/rows/protection.h"
 
 struct step {
     struct router_span_delete *deletion;
@@ -22,6 +23,7 @@ enum router_code library_delete_span(struct library_client *client,
     struct step step = {.deletion = ret_deletion, .why = why};
     config.nonce[0] = prng_seed_from_system();
     config.nonce[1] = prng_seed_from_system();
+    config.protected_prefix = &ledger_protected_prefix;
     router_span_delete_init(ret_deletion, &config);
     while (step.code == ROUTER_OK && !ret_deletion->finished) {
         const struct router_request request = router_span_delete_next(ret_deletion);

@@ -7,6 +7,7 @@
 #include "cmd/admin/node_names.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
+#include "layers/ledger/rows/protection.h"
 #include "program/common.h"
 #include "program/dial.h"
 #include "rpc/standard/services.h"
@@ -102,7 +103,8 @@ enum status admin_router_new(struct rpc_loop *loop, const char *placement,
     struct router_runtime_config config = {
         .placement = placement,
         .client = client,
-        .router = {.default_timeout_us = timeout_us,
+        .router = {.protected_prefix = &ledger_protected_prefix,
+                   .default_timeout_us = timeout_us,
                    .backoff_min_us = 2000,
                    .backoff_max_us = 100000,
                    .attempt_timeout_us = 500000,

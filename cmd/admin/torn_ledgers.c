@@ -9,6 +9,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "layers/ledger/copier/copier.h"
 #include "layers/ledger/rows/catalog.h"
+#include "layers/ledger/rows/protection.h"
 #include "rpc/router/router_runtime.h"
 
 #define SEARCH_US UINT64_C(5000000)
@@ -39,7 +40,9 @@ static struct router_port port_of(struct torn_ledgers *torn) {
 /* No server's router need be alive, so the command has its own. */
 static void connect_router(struct torn_ledgers *torn) {
     const struct router_runtime_config config = {
-        .placement = torn->placement, .has_own_hold = true, .router.seed = prng_seed_from_system()};
+        .placement = torn->placement,
+        .has_own_hold = true,
+        .router = {.seed = prng_seed_from_system(), .protected_prefix = &ledger_protected_prefix}};
     struct buf error = {0};
     /* The session has already used these addresses. */
     ASSERT(router_runtime_new(torn->session->loop, &config, &error, &torn->runtime) == STATUS_OK);

@@ -18,6 +18,7 @@
 #include "layers/backup/io/target.h"
 #include "layers/backup/io/url.h"
 #include "layers/backup/retrying.h"
+#include "layers/ledger/rows/protection.h"
 #include "program/dial.h"
 #include "program/output.h"
 #include "program/signals.h"
@@ -159,7 +160,8 @@ int job_connect(struct job *job) {
     struct running_job *running = running_of(job);
     const struct router_runtime_config config = {
         .placement = job->options->placement,
-        .router = {.default_timeout_us = 10000000,
+        .router = {.protected_prefix = &ledger_protected_prefix,
+                   .default_timeout_us = 10000000,
                    .backoff_min_us = 2000,
                    .backoff_max_us = 200000,
                    .attempt_timeout_us = 2000000,

@@ -15,6 +15,7 @@
 #include "cmd/kv/consent.h"
 #include "cmd/kv/import_overlap.h"
 #include "layers/etcd/import/source.h"
+#include "layers/ledger/rows/protection.h"
 #include "leases/leases.h"
 #include "program/password.h"
 #include "rpc/router/router_runtime.h"
@@ -263,10 +264,12 @@ static enum status open_source(struct copy *copy, const struct import_etcd_optio
 }
 
 static enum status open_cluster(struct copy *copy, const char *placement) {
-    const struct router_runtime_config config = {.placement = placement,
-                                                 .router = {.default_timeout_us = copy->timeout_us,
-                                                            .attempt_timeout_us = 2000000,
-                                                            .seed = prng_seed_from_system()}};
+    const struct router_runtime_config config = {
+        .placement = placement,
+        .router = {.protected_prefix = &ledger_protected_prefix,
+                   .default_timeout_us = copy->timeout_us,
+                   .attempt_timeout_us = 2000000,
+                   .seed = prng_seed_from_system()}};
     return router_runtime_new(kv_loop(copy->session), &config, &copy->error, &copy->runtime);
 }
 

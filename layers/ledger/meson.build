@@ -77,6 +77,7 @@ ledger_sources = files(
   'rows/json_aliases.c',
   'rows/keys.c',
   'rows/marker.c',
+  'rows/protection.c',
   'rows/rows.c',
   'rows/totals.c',
   'rows/traces.c',

@@ -34,6 +34,7 @@
 #include "txn/journal/entry.h"
 #include "txn/request_query.h"
 #include "txn/reserved.h"
+#include "txn/safeguards.h"
 
 /* ---- serving ---- */
 
@@ -358,10 +359,11 @@ bool range_read_is_fresh(const struct range_replica *replica, const struct range
     return now_ms <= max_age_ms || as_of_ms >= now_ms - max_age_ms;
 }
 
+/* The scans of a layer's own jobs are not counted. */
 void range_read_count_stale(const struct range_request *request) {
-    bool looks_for_expiries = request->kind == RANGE_SCAN && request->user.len == 0 &&
-                              slice_has_prefix(request->start, SLICE_LITERAL(ACCESS_LEDGER_PREFIX));
-    if (!request->reserved && !looks_for_expiries) metric_add(&metric_range_reads_stale_total, 1);
+    bool is_of_layer = request->kind == RANGE_SCAN && request->user.len == 0 &&
+                       txn_key_is_protected(request->start);
+    if (!request->reserved && !is_of_layer) metric_add(&metric_range_reads_stale_total, 1);
 }
 
 bool range_read_try_stale(struct range_replica *replica, struct range_client *client,

@@ -271,7 +271,8 @@ static bool audit_span(struct range_worker *worker, const struct range_auditor *
 /* Of a direct session. False: the log has no room. */
 static bool audit_data(const struct range_permission_check *check, struct range_worker *worker,
                        const struct range_request *request) {
-    const struct range_auditor auditor = {access_audit_rules(check->policy), record, check};
+    const struct range_auditor auditor = {access_audit_rules(check->policy), record, check,
+                                          worker->store->config.protected_prefix};
     if (auditor.rules.count == 0) return true;
     if (exports(request) || request->kind == RANGE_SCAN || request->kind == RANGE_WATCH)
         return audit_span(worker, &auditor,

@@ -244,7 +244,7 @@ static bool check_safeguards(const struct admission *call, const struct txn_comm
     const struct txn_op *raw = txn_safeguards_refused_op(command);
     if (!raw) return true;
     struct buf text = {0};
-    txn_safeguards_explain(&text, raw->key);
+    range_protected_explain(call->worker->store->config.protected_prefix, raw->key, &text);
     bool is_group = command->part && txn_part_is_of_group(command->part);
     range_refuse_text(call->worker, call->client, call->request.call_id,
                       is_group ? RANGE_REPLY_DENIED : RANGE_REPLY_INVALID, slice_from_buf(&text));
@@ -266,9 +266,9 @@ static uint64_t floor_of_bar(const struct range_store *store) {
     return clock_monotonic_us(store->clock) < atomic_load(&store->bar_until_us) ? requested : 0;
 }
 
-/* An unsafe recovery keeps a ledger's calls out of the ranges that it has recovered, until it has
- * paused the ledger. Only those ranges have a term or an epoch as high as its floor. After
- * UNAVAILABLE, a router would keep the accounts locked, and so keep the pause waiting. */
+/* An unsafe recovery keeps bookkeeping out of the ranges that it has recovered, until it has
+ * paused the layer. Only those ranges have a term or an epoch as high as its floor. After
+ * UNAVAILABLE, a router would keep its keys locked, and so keep the pause waiting. */
 static bool check_bar(const struct admission *call, const struct txn_command *command) {
     const struct range_replica *replica = call->replica;
     const uint64_t floor = floor_of_bar(call->worker->store);
@@ -276,9 +276,8 @@ static bool check_bar(const struct admission *call, const struct txn_command *co
         (raft_term(replica->raft) < floor && replica->descriptor.epoch.span_version < floor) ||
         !has_bookkeeping(command))
         return true;
-    const struct slice text = SLICE_LITERAL(
-        "an unsafe recovery may have torn this ledger; if that has ended, pause the torn ledgers "
-        "with `flotilla ledger pause NAME --torn`, and set " SETTING_LEDGER_BAR " to 0");
+    const struct slice text =
+        range_protected_bar_text(call->worker->store->config.protected_prefix);
     if (command->part && txn_part_is_of_group(command->part))
         range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_DENIED,
                           text);

@@ -25,10 +25,11 @@ bool router_coordinator_begin_bulk(struct router_coordinator *coordinator,
 
 /* The prewrites are the router's own requests, which may name reserved keys, and which it does not
  * judge by the safeguards. */
-static enum status check_operations(const struct txn_command *whole, struct buf *error) {
+static enum status check_operations(const struct router *router, const struct txn_command *whole,
+                                    struct buf *error) {
     const struct txn_op *raw = txn_safeguards_refused_op(whole);
     if (raw) {
-        txn_safeguards_explain(error, raw->key);
+        range_protected_explain(router->config.protected_prefix, raw->key, error);
         return STATUS_INVALID;
     }
     enum status status = STATUS_OK;
@@ -48,7 +49,7 @@ void coordinator_submit_large(struct router_coordinator *coordinator,
     const struct txn_command *whole = request->command;
     ASSERT(whole->op_count > 1 && whole->request_id.len > 0 && !txn_command_is_attempt(whole));
     struct buf error = {0};
-    if (check_operations(whole, &error) != STATUS_OK) {
+    if (check_operations(coordinator->router, whole, &error) != STATUS_OK) {
         done(ctx, &(struct router_reply){.code = ROUTER_INVALID, .text = slice_from_buf(&error)});
         buf_done(&error);
         return;

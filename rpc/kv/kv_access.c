@@ -179,8 +179,9 @@ static struct witness *witness_new(const struct kv_caller *caller, void *ctx) {
     if (caller->stream) rpc_stream_ref(caller->stream);
     witness->caller.policy = access_policy_ref(
         caller->call ? caller->policy : rpc_server_policy(caller->backend->server));
-    witness->auditor = (struct range_auditor){access_audit_rules(witness->caller.policy), record,
-                                              &witness->caller};
+    witness->auditor =
+        (struct range_auditor){access_audit_rules(witness->caller.policy), record, &witness->caller,
+                               router_protected_prefix(caller->backend->router)};
     return witness;
 }
 
@@ -262,7 +263,8 @@ static enum router_code admit(const struct kv_caller *caller, const struct route
                               struct buf *error) {
     struct range_permission_check check = check_of(caller);
     if (caller->user.len > 0 && !permits(&check, request)) return deny(caller, &check, error);
-    const struct range_auditor auditor = {access_audit_rules(check.policy), record, caller};
+    const struct range_auditor auditor = {access_audit_rules(check.policy), record, caller,
+                                          router_protected_prefix(caller->backend->router)};
     if (auditor.rules.count == 0 || request->op == ROUTER_GET || request->claim) return ROUTER_OK;
     if (request->op == ROUTER_SCAN ? audit_scan(&auditor, &check, request)
                                    : range_audit_command(&auditor, request->command))

@@ -52,7 +52,7 @@ static void begin(struct slice start, struct slice end, uint64_t as_of) {
 static enum router_code answer_scan(const struct router_request *request) {
     static struct range_row rows[KEYS];
     struct router_reply reply = {.rows = rows, .as_of = ++now};
-    if (txn_key_lies_in_ledger(request->start)) {
+    if (txn_key_is_protected(request->start)) {
         rows[0] = (struct range_row){.key = SLICE_LITERAL("@ledger:shop/d:ada"), .version = 1};
         reply.row_count = 1;
         return router_span_delete_take(&deletion, &reply).code;

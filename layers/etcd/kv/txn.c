@@ -304,8 +304,8 @@ static void check_on(struct etcd_job *job) {
 
 /* Fails a DeleteRange that they refuse, before it fences a ledger or deletes a portion. */
 static void check_safeguards(struct etcd_job *job, struct etcd_span span) {
-    router_span_check_init(&job->span_check, span.key,
-                           etcd_span_is_open(span) ? SLICE_EMPTY : span.end);
+    router_span_check_init(&job->span_check, router_protected_prefix(job->call.caller.router),
+                           span.key, etcd_span_is_open(span) ? SLICE_EMPTY : span.end);
     check_on(job);
 }
 

@@ -7,6 +7,7 @@
 #include "layers/ledger/jobs/expirer.h"
 #include "layers/ledger/rows/catalog_requests.h"
 #include "layers/ledger/rows/keys.h"
+#include "layers/ledger/rows/protection.h"
 #include "range/deadlines.h"
 #include "tests/range/harness/solo.h"
 #include "txn/safeguards.h"
@@ -321,12 +322,14 @@ static void create_ranges(size_t count) {
 void rig_start(enum rig_layout layout) {
     solo_init();
     solo.now_us = START_US;
+    solo.config.protected_prefix = &ledger_protected_prefix;
     ASSERT(solo_open() == STATUS_OK);
     range_deadlines_set_filter(solo.store, ledger_deadlines_of_key);
     rig = (struct rig){0};
     state = (struct state){
-        .router = router_new(&(struct router_config){.seed = 1},
-                             &(struct router_io){NULL, pass_requests, ignore_lack}),
+        .router = router_new(
+            &(struct router_config){.seed = 1, .protected_prefix = &ledger_protected_prefix},
+            &(struct router_io){NULL, pass_requests, ignore_lack}),
         .session = {keep_replies, solo.session.retain, solo.session.release},
         .policy = access_policy_new(),
         .expirer = ledger_expirer_new(&(struct router_port){NULL, submit_for_expirer, now_us},

@@ -363,6 +363,14 @@ Test(range_admission, a_transfer_is_answered_when_the_new_leader_is_heard) {
     }
 }
 
+Test(range_admission, the_layer_words_the_refusal_of_the_safeguards) {
+    static const struct range_protected_prefix prefix = {.raw_change = "is the layer's"};
+    solo.config.protected_prefix = &prefix;
+    solo_start();
+    expect_invalid(solo_put("@ledger:shop/x", "1"), "is the layer's");
+}
+
+/* This store is handed no range_protected_prefix. */
 Test(range_admission, safeguards_refuse_only_raw_changes_of_ledgers) {
     struct txn_op op = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("@ledger:shop/x")};
     const struct txn_command write = {.op_count = 1, .ops = &op};
@@ -373,8 +381,8 @@ Test(range_admission, safeguards_refuse_only_raw_changes_of_ledgers) {
     settings_list_add(&settings, SLICE_LITERAL(SETTING_SAFEGUARDS), SLICE_LITERAL("off"));
     range_store_set_settings(solo.store, slice_from_buf(&settings));
     buf_done(&settings);
-    expect_invalid(solo_command(write), "may_damage_ledgers");
-    expect_invalid(solo_lock("@ledger:shop/x"), "may_damage_ledgers");
+    expect_invalid(solo_command(write), "the safeguards refuse");
+    expect_invalid(solo_lock("@ledger:shop/x"), "the safeguards refuse");
     SOLO_EXPECT(solo_ask(solo_command(status.command)), RANGE_REPLY_OK);
     solo_write(solo_put("@ledger", "1"));
     solo_write(solo_put("@ledger;", "1"));
@@ -394,7 +402,7 @@ Test(range_admission, what_depends_on_settings_or_the_phase_waits_until_the_node
     SOLO_EXPECT(solo_ask(solo_command(booking)), RANGE_REPLY_UNAVAILABLE);
     SOLO_EXPECT(solo_ask(solo_release("a", 0)), RANGE_REPLY_UNAVAILABLE);
     SOLO_EXPECT(solo_ask(split_at("c")), RANGE_REPLY_UNAVAILABLE);
-    expect_invalid(solo_put("@ledger:shop/x", "1"), "may_damage_ledgers");
+    expect_invalid(solo_put("@ledger:shop/x", "1"), "the safeguards refuse");
     solo_write(solo_put("a", "1"));
     range_store_set_informed(solo.store);
     solo_write(solo_command(booking));

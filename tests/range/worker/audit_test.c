@@ -122,3 +122,25 @@ Test(range_audit, keys_that_expire_are_recorded_even_if_they_are_inserted) {
     audit_close();
     cr_assert_eq(count_lines("log.data"), 3);
 }
+
+static bool is_put(const struct txn_op *op) {
+    return op->kind == TXN_OP_PUT;
+}
+
+Test(range_audit, only_a_layer_exempts_its_bookkeeping) {
+    const struct access_row rule = {.kind = ACCESS_ROW_AUDIT, .item = S("@")};
+    const struct range_protected_prefix prefix = {.is_audited = is_put};
+    struct range_auditor auditor = {.rules = {&rule, 1}, .record = record};
+    struct txn_op ops[] = {
+        {.kind = TXN_OP_PUT, .key = S("@ledger:a/1"), .is_bookkeeping = true},
+        {.kind = TXN_OP_DELETE, .key = S("@ledger:a/2"), .is_bookkeeping = true}};
+    const struct txn_command command = {.op_count = COUNT(ops), .ops = ops};
+    const struct audit_config config = {
+        .path = "log", .keys = true, .file_bytes_max = 1U << 30, .files_kept = 1};
+    cr_assert_eq(audit_open(&config, &(struct buf){0}), STATUS_OK);
+    cr_assert(range_audit_command(&auditor, &command));
+    auditor.protected_prefix = &prefix;
+    cr_assert(range_audit_command(&auditor, &command));
+    audit_close();
+    cr_assert_eq(count_lines("log.data"), 2 + 1);
+}

@@ -48,6 +48,17 @@ Test(router_calls, an_unanswered_change_is_unknown_and_anything_else_timed_out) 
     }
 }
 
+Test(router_calls, a_large_write_is_judged_by_all_its_operations) {
+    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = S("0")},
+                           {.kind = TXN_OP_PUT, .key = S("@ledger:shop/x")}};
+    const struct txn_command write = {.request_id = S("id"), .op_count = 2, .ops = ops};
+    const struct slice cut = S("1");
+    struct router_request request = {.op = ROUTER_WRITE, .command = &write};
+    router_request_set_cuts(&request, &cut, 1);
+    ENDED(wire_submit(request), INVALID, "the safeguards refuse");
+    NOTHING_SENT();
+}
+
 Test(router_calls, a_change_without_time_is_not_sent) {
     for (enum router_op op = ROUTER_GET; op <= ROUTER_WATCH; op++) {
         wire_start();

@@ -5,6 +5,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "layers/ledger/rows/protection.h"
 #include "range/limits.h"
 #include "router/time_of_day.h"
 #include "tests/memory_engine/memory_engine.h"
@@ -197,6 +198,7 @@ static void open_store(struct capacity_machine *node) {
     const struct range_store_config config = {.node_id = node->node_id,
                                               .workers = 1,
                                               .delays = node->cluster->config.delays,
+                                              .protected_prefix = &ledger_protected_prefix,
                                               .tick_us = TICK_US,
                                               .heartbeat_ticks = 5,
                                               .election_ticks = 15,
@@ -246,6 +248,7 @@ static void start_router(struct capacity_machine *machine) {
     struct capacity_cluster *cluster = machine->cluster;
     const struct router_config config = {.seed = prng_next(&cluster->prng),
                                          .delays = cluster->config.delays,
+                                         .protected_prefix = &ledger_protected_prefix,
                                          .forward_nodes_min = ROUTER_FORWARD_NODES_MIN};
     const struct router_io io = {.ctx = machine, .send = send_requests, .refresh = ask_for_map};
     machine->router = router_new(&config, &io);

@@ -4,6 +4,7 @@
 
 #include "base/numbers.h"
 #include "layers/ledger/rows/keys.h"
+#include "layers/ledger/rows/protection.h"
 #include "range/deadlines.h"
 #include "range/disk_room.h"
 #include "range/worker/worker.h"
@@ -199,6 +200,7 @@ void sim_node_open(struct sim_node *node) {
     store_config.shared_log_bytes = config->workers * shared_log_bytes[store_config.seed % 5];
     store_config.resting_leads_min = (uint32_t)(store_config.seed % 3);
     if (store_config.seed % 7 < 3) store_config.snapshot_bytes_per_s = 0;
+    store_config.protected_prefix = &ledger_protected_prefix;
     vary_settings(node->host.sim, &store_config);
     sim_disk_threads_open(node);
     struct range_transport transport = {

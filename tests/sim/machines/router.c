@@ -1,5 +1,6 @@
 /* A router's process: the router library of production, its streams to nodes, and its questions to
  * placement. Clients (clients.c) live in the same process. */
+#include "layers/ledger/rows/protection.h"
 #include "range/node/node.h"
 #include "router/core/state.h"
 #include "router/proxy.h"
@@ -64,6 +65,7 @@ void sim_router_start(struct sim_router *router) {
                                        router->host.sim->config.attempt_timeout_us};
     if (router->host.number == 1)
         config.default_timeout_us = router->host.sim->config.phase_timeout_us;
+    config.protected_prefix = &ledger_protected_prefix;
     config.lone_writes_max = config.seed % 4 > 0; /* a few clients must make a crowd */
     config.window_min = config.seed % 3 == 0;     /* and fill a window */
     if (router->host.sim->config.costs.ns[SIM_WORK_COMMAND] > 0)
