@@ -10,7 +10,7 @@
 #define SHAPE_MAY_DROP 8U
 
 static bool is_itemized(const struct lease_timer *timer) {
-    return lease_timer_format(timer) >= LEASE_TIMER_LEDGER;
+    return lease_timer_format(timer) >= LEASE_TIMER_OPTIONS;
 }
 
 void lease_batch_encode_shape(struct buf *out, const struct lease_timer *timer) {

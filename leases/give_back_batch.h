@@ -16,7 +16,7 @@ struct lease_batch {
     uint32_t count;
     struct lease_batch_member *members; /* the caller makes room */
     struct txn_op *sums;                /* of their adds, by position */
-    /* Timers of a ledger have no sums: each add may leave its own entry, and steps follow. */
+    /* Timers of format 3 have no sums: each add may leave its own entry, and steps follow. */
     bool itemized;
     uint32_t item_count; /* of those adds and steps */
     size_t item_bytes;

@@ -320,7 +320,7 @@ static bool check_steps(struct lease_call *call, struct lease_steps given, const
                        log_bytes(steps.ops[i].key));
             return false;
         }
-        if (steps.ops[i].may_damage_ledgers) {
+        if (steps.ops[i].has_consent) {
             buf_printf(error,
                        "a hold does not keep may_damage_ledgers for its step on key %s; pass that "
                        "operation to the confirmation itself",

@@ -58,9 +58,9 @@ static struct slice keep_take(struct arena *arena, struct buf *bytes) {
 
 /* ---- timers ---- */
 
-static bool has_add_of_ledger(const struct txn_op *ops, uint32_t count) {
+static bool has_add_with_options(const struct txn_op *ops, uint32_t count) {
     for (uint32_t i = 0; i < count; i++)
-        if (txn_op_is_of_ledger(&ops[i])) return true;
+        if (txn_op_has_add_options(&ops[i])) return true;
     return false;
 }
 
@@ -74,14 +74,14 @@ enum lease_timer_format lease_timer_format(const struct lease_timer *timer) {
     if (timer->shared) return LEASE_TIMER_SHARED;
     if (lease_timer_may_drop(timer)) return LEASE_TIMER_GIVE_BACKS;
     if (timer->on_release.count + timer->on_lapse.count > 0 ||
-        has_add_of_ledger(timer->adds, timer->add_count) ||
-        has_add_of_ledger(timer->steps, timer->step_count))
-        return LEASE_TIMER_LEDGER;
+        has_add_with_options(timer->adds, timer->add_count) ||
+        has_add_with_options(timer->steps, timer->step_count))
+        return LEASE_TIMER_OPTIONS;
     return timer->step_count > 0 ? LEASE_TIMER_STEPS : LEASE_TIMER_PLAIN;
 }
 
 static bool has_options(unsigned format, enum txn_op_kind kind) {
-    return format >= LEASE_TIMER_LEDGER && txn_op_traits(kind)->adds;
+    return format >= LEASE_TIMER_OPTIONS && txn_op_traits(kind)->adds;
 }
 
 static void encode_op(struct buf *out, unsigned format, const struct txn_op *op) {
@@ -135,7 +135,7 @@ struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *t
     }
     if (format != LEASE_TIMER_PLAIN)
         encode_steps(&out, format, (struct lease_steps){timer->step_count, timer->steps});
-    if (format >= LEASE_TIMER_LEDGER) {
+    if (format >= LEASE_TIMER_OPTIONS) {
         encode_steps(&out, format, timer->on_release);
         encode_steps(&out, format, timer->on_lapse);
     }
@@ -188,7 +188,7 @@ bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_ti
     }
     if (format != LEASE_TIMER_PLAIN)
         timer.steps = decode_steps(&in, format, arena, &timer.step_count);
-    if (format >= LEASE_TIMER_LEDGER) {
+    if (format >= LEASE_TIMER_OPTIONS) {
         timer.on_release.ops = decode_steps(&in, format, arena, &timer.on_release.count);
         timer.on_lapse.ops = decode_steps(&in, format, arena, &timer.on_lapse.count);
     }

@@ -19,7 +19,7 @@
  *          count varint (not 0) ‖ (enum txn_op_kind u8 ‖ key ‖ rest)*
  *   rest   of a put or insert the value (bytes); of an add delta ‖ minimum ‖ maximum
  *
- * Format 3 is for a hold with steps on release or lapse, or with an add of a ledger. It has three
+ * Format 3 is for a hold with steps on release or lapse, or with an add with options. It has three
  * lists of steps, which may be empty: on confirmation, release and lapse. Each add has its options
  * (txn/ops/ops.h) before its key, and with a journal its note (bytes) at its end.
  *
@@ -69,7 +69,7 @@ struct lease_timer {
 enum lease_timer_format {
     LEASE_TIMER_PLAIN = 1,
     LEASE_TIMER_STEPS,
-    LEASE_TIMER_LEDGER,
+    LEASE_TIMER_OPTIONS,
     LEASE_TIMER_GIVE_BACKS,
     LEASE_TIMER_SHARED
 };

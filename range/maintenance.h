@@ -36,10 +36,10 @@ enum range_maintenance_kind {
     RANGE_MAINTAIN_ERASE_SEARCH, /* check_id, erase_ts: begins one (storage/erase.h) */
     RANGE_MAINTAIN_ERASE_PURGE,  /* likewise */
     RANGE_MAINTAIN_ERASE_RESULT, /* check_id */
-    /* floor: the ranges that are recovered with it refuse the calls of ledgers, until a request
+    /* floor: the ranges that are recovered with it refuse bookkeeping, until a request
      * with the floor 0, until the setting ledger-bar takes over, or for RANGE_BAR_US. Nothing is
      * stored. Release 0.6.0 cannot read it. */
-    RANGE_MAINTAIN_BAR_LEDGERS,
+    RANGE_MAINTAIN_BAR_BOOKKEEPING,
 };
 
 struct range_maintenance {

@@ -43,7 +43,7 @@ bool range_permits_command(struct range_permission_check *check, const struct tx
 /* Whether it has a ttl or a lease, and so amounts to a later deletion of its key. */
 bool range_op_expires(const struct txn_op *op);
 /* Whether `append` allows it: an insert that does not expire, or a journaled add, of a key that has
- * not the form of a journal's entry, and lies in no ledger. Only a node can tell whether another
+ * not the form of a journal's entry, and is not protected. Only a node can tell whether another
  * key lies in a journal. */
 bool range_op_appends(const struct txn_op *op);
 

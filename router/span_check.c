@@ -6,8 +6,8 @@
 void router_span_check_init(struct router_span_check *check,
                             const struct range_protected_prefix *protected_prefix,
                             struct slice start, struct slice end) {
-    const struct slice first = SLICE_LITERAL(ACCESS_LEDGER_PREFIX);
-    const struct slice behind = SLICE_LITERAL(ACCESS_LEDGER_END);
+    const struct slice first = SLICE_LITERAL(TXN_PROTECTED_PREFIX);
+    const struct slice behind = SLICE_LITERAL(TXN_PROTECTED_END);
     if (slice_compare(start, first) < 0) start = first;
     if (end.len == 0 || slice_compare(end, behind) > 0) end = behind;
     *check = (struct router_span_check){.protected_prefix = protected_prefix};

@@ -20,9 +20,9 @@ void router_span_delete_init(struct router_span_delete *deletion,
                                             .as_of = config->as_of,
                                             .id = {config->nonce[0], config->nonce[1]},
                                             .portion_keys = ROUTER_PORTION_KEYS_MAX,
-                                            .may_damage_ledgers = config->may_damage_ledgers};
+                                            .has_consent = config->has_consent};
     arena_init(&deletion->arena, 0);
-    if (!config->may_damage_ledgers)
+    if (!config->has_consent)
         router_span_check_init(&deletion->check, config->protected_prefix, config->start,
                                config->end);
 }
@@ -104,7 +104,7 @@ static void make_portion(struct router_span_delete *deletion) {
                                                    .has_value = deletion->page.is_blind,
                                                    .key = deletion->page.rows[i].key};
     if (!guard_interval(deletion)) guard_each_key(deletion);
-    if (deletion->may_damage_ledgers) txn_command_consent(&deletion->portion);
+    if (deletion->has_consent) txn_command_consent(&deletion->portion);
 }
 
 /* To the page's next portion, or behind the page. */

@@ -26,7 +26,7 @@ struct router_span_delete_config {
     struct slice start, end; /* empty end: no end */
     uint64_t as_of;          /* of an earlier deletion that this one resumes; 0: now */
     uint64_t nonce[2];       /* random; makes the request ids of the portions unique */
-    bool may_damage_ledgers;
+    bool has_consent;
     const struct range_protected_prefix *protected_prefix; /* borrowed; may be NULL */
 };
 
@@ -41,7 +41,7 @@ struct router_span_delete {
     /* ---- private ---- */
     uint64_t id[3]; /* the nonce, and the number of the write */
     uint32_t portion_keys;
-    bool may_damage_ledgers;
+    bool has_consent;
     bool outlived_history;     /* a scan was too old for its write: the guards name versions */
     uint32_t careful_portions; /* so many more have a scan of their own, and a guard for each key */
     struct arena arena;        /* of the page and its portions */

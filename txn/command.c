@@ -26,12 +26,12 @@
  *     DELETE           nothing. With `has_value` its kind is 12, since cluster version 10
  *     ADD              delta, minimum, maximum: zigzag varints. With `escrow` its kind is 5.
  *                      With `needs_key` it is 7, and with both 8
- *     ADD of a ledger  options u8 (ops/ops.h) ‖ delta, minimum, maximum (number.h) ‖ with a
+ *     ADD with options options u8 (ops/ops.h) ‖ delta, minimum, maximum (number.h) ‖ with a
  * journal: note (bytes). Its kind is 11. Since cluster version 7 MAX, MIN         number zigzag.
  * Since cluster version 7
  *
  * From cluster version 8 on, bit 7 of an operation's kind says that it `is_scope`, and bit 6 that
- * it `is_bookkeeping`. From version 9 on, bit 5 says that it `may_damage_ledgers`.
+ * it `is_bookkeeping`. From version 9 on, bit 5 says that it `has_consent`.
  *
  * Version 2 has the layout of version 1 and another meaning: a command that takes more than
  * TXN_COMMAND_STEPS_MAX is refused. Version 1 is still evaluated as it always was, where it lies in
@@ -102,7 +102,7 @@
 #define OP_PUT_TRACKED 6u
 #define OP_ADD_TO_KEY 7U
 #define OP_ADD_ESCROW_TO_KEY 8U
-#define OP_ADD_OF_LEDGER 11U
+#define OP_ADD_WITH_OPTIONS 11U
 #define OP_DELETE_OF_VALUE 12U
 #define OP_INSERT_TRACKED 13U
 #define OP_PUT_WITH_TTL 14U
@@ -167,7 +167,7 @@ static uint8_t encoded_kind(const struct txn_op *op) {
     if (op->ttl_ms > 0 && traits->operand == TXN_OPERAND_VALUE)
         return traits->inserts ? OP_INSERT_WITH_TTL : OP_PUT_WITH_TTL;
     if (op->has_value && op->kind == TXN_OP_DELETE) return OP_DELETE_OF_VALUE;
-    if (txn_op_is_of_ledger(op) && traits->adds) return OP_ADD_OF_LEDGER;
+    if (txn_op_has_add_options(op) && traits->adds) return OP_ADD_WITH_OPTIONS;
     if (op->needs_key && traits->adds) return op->escrow ? OP_ADD_ESCROW_TO_KEY : OP_ADD_TO_KEY;
     return (uint8_t)(op->escrow && traits->adds ? OP_ADD_ESCROW : op->kind);
 }
@@ -176,11 +176,11 @@ static void encode_op(struct buf *out, const struct txn_op *op, bool short_keys)
     uint8_t kind = encoded_kind(op);
     encode_u8(out, kind | (op->is_scope ? OP_FLAG_SCOPE : 0) |
                        (op->is_bookkeeping ? OP_FLAG_BOOKKEEPING : 0) |
-                       (op->may_damage_ledgers ? OP_FLAG_CONSENT : 0));
+                       (op->has_consent ? OP_FLAG_CONSENT : 0));
     encode_key(out, op->key, short_keys);
     if (kind == OP_PUT_TRACKED || kind == OP_INSERT_TRACKED) encode_zigzag(out, op->lease);
     if (kind == OP_PUT_WITH_TTL || kind == OP_INSERT_WITH_TTL) encode_varint(out, op->ttl_ms);
-    if (kind == OP_ADD_OF_LEDGER) txn_add_options_encode(out, op);
+    if (kind == OP_ADD_WITH_OPTIONS) txn_add_options_encode(out, op);
     txn_operand_encode(out, op);
 }
 
@@ -335,10 +335,10 @@ static void decode_variant(struct decoder *in, uint8_t kind, struct txn_op *op) 
         op->kind = TXN_OP_ADD;
         op->escrow = kind != OP_ADD_TO_KEY;
         op->needs_key = kind != OP_ADD_ESCROW;
-    } else if (kind == OP_ADD_OF_LEDGER) {
+    } else if (kind == OP_ADD_WITH_OPTIONS) {
         op->kind = TXN_OP_ADD;
         txn_add_options_decode(in, op);
-        if (!txn_op_is_of_ledger(op)) in->failed = true;
+        if (!txn_op_has_add_options(op)) in->failed = true;
     }
 }
 
@@ -348,7 +348,7 @@ static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op
     *op = (struct txn_op){.kind = (enum txn_op_kind)kind,
                           .is_scope = first & OP_FLAG_SCOPE,
                           .is_bookkeeping = first & OP_FLAG_BOOKKEEPING,
-                          .may_damage_ledgers = first & OP_FLAG_CONSENT};
+                          .has_consent = first & OP_FLAG_CONSENT};
     op->key = decode_key(in, keys);
     op->has_value = kind == OP_DELETE_OF_VALUE;
     if (op->has_value)

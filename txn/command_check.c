@@ -228,7 +228,7 @@ static uint64_t part_bytes(const struct txn_part *part, bool short_keys) {
 }
 
 static uint64_t add_bytes(const struct txn_op *add) {
-    return txn_op_is_of_ledger(add) + txn_amount_encoded_bytes(add->delta) +
+    return txn_op_has_add_options(add) + txn_amount_encoded_bytes(add->delta) +
            txn_amount_encoded_bytes(add->minimum) + txn_amount_encoded_bytes(add->maximum) +
            (add->journal ? bytes_bytes(add->value) : 0);
 }

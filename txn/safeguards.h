@@ -9,13 +9,17 @@
 #include "base/access/access.h"
 #include "txn/command.h"
 
+/* The protected keys begin with the first, and lie before the second. Stored grants fix both. */
+#define TXN_PROTECTED_PREFIX ACCESS_LEDGER_PREFIX
+#define TXN_PROTECTED_END ACCESS_LEDGER_END
+
 static inline bool txn_key_is_protected(struct slice key) {
-    return slice_has_prefix(key, SLICE_LITERAL(ACCESS_LEDGER_PREFIX));
+    return slice_has_prefix(key, SLICE_LITERAL(TXN_PROTECTED_PREFIX));
 }
 
 /* Lets the operation pass the safeguards. One on any other key stays as it is. */
 static inline void txn_op_consent(struct txn_op *op) {
-    op->may_damage_ledgers = txn_key_is_protected(op->key);
+    op->has_consent = txn_key_is_protected(op->key);
 }
 
 static inline void txn_command_consent(struct txn_command *command) {
@@ -25,7 +29,7 @@ static inline void txn_command_consent(struct txn_command *command) {
 
 static inline bool txn_command_consents(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++)
-        if (command->ops[i].may_damage_ledgers) return true;
+        if (command->ops[i].has_consent) return true;
     return false;
 }
 
@@ -37,7 +41,7 @@ static inline struct txn_command txn_command_without_consent(struct txn_command 
     command.ops = ARENA_NEW_ARRAY(arena, struct txn_op, command.op_count);
     for (uint32_t i = 0; i < command.op_count; i++) {
         command.ops[i] = given[i];
-        command.ops[i].may_damage_ledgers = false;
+        command.ops[i].has_consent = false;
     }
     return command;
 }
@@ -46,8 +50,7 @@ static inline struct txn_command txn_command_without_consent(struct txn_command 
 static inline const struct txn_op *txn_ops_lacking_consent(const struct txn_op *ops,
                                                            uint32_t count) {
     for (uint32_t i = 0; i < count; i++)
-        if (!ops[i].is_bookkeeping && !ops[i].may_damage_ledgers &&
-            txn_key_is_protected(ops[i].key))
+        if (!ops[i].is_bookkeeping && !ops[i].has_consent && txn_key_is_protected(ops[i].key))
             return &ops[i];
     return NULL;
 }

@@ -59,8 +59,7 @@ enum flotilla_code flotilla_delete_span(struct flotilla *db,
     const struct router_span_delete_config config = {.start = keys.start,
                                                      .end = keys.end,
                                                      .as_of = own.as_of,
-                                                     .may_damage_ledgers =
-                                                         own.may_damage_ledgers != 0};
+                                                     .has_consent = own.may_damage_ledgers != 0};
     enum router_code code = library_delete_span(
         db->client, config, library_timeout_us(own.timeout_ms), &why, &deletion);
     if (library_report_text(db, library_code(code), slice_from_buf(&why)) != FLOTILLA_OK)

@@ -76,7 +76,8 @@ void torn_ledgers_find(struct torn_ledgers *torn, const struct range_unsafe_step
 
 /* A failure leaves the session's error as it was. */
 static bool tell_nodes(struct maintenance *session, uint64_t floor) {
-    const struct range_maintenance request = {.kind = RANGE_MAINTAIN_BAR_LEDGERS, .floor = floor};
+    const struct range_maintenance request = {.kind = RANGE_MAINTAIN_BAR_BOOKKEEPING,
+                                              .floor = floor};
     struct buf error = buf_from_slice(slice_from_buf(&session->error));
     bool has_told_all = true;
     for (size_t i = 0; i < session->node_count; i++)

@@ -61,8 +61,7 @@ static int delete_span(struct kv_session *session, const struct delete_span_opti
     const struct router_span_delete_config config = {.start = slice_from_buf(&span->start),
                                                      .end = slice_from_buf(&span->end),
                                                      .as_of = options->as_of,
-                                                     .may_damage_ledgers =
-                                                         options->kv.may_damage_ledgers};
+                                                     .has_consent = options->kv.may_damage_ledgers};
     struct router_span_delete deletion;
     struct buf why = {0};
     enum router_code code = library_delete_span(kv_library(session), config,

@@ -52,13 +52,13 @@
 #define VERSION_RETIRED PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_RETIRED_NODES))
 #define HAS_REQUEST_ID 0x80U
 
-static bool needs_ledgers(const struct placement_command *command) {
+static bool needs_version_7(const struct placement_command *command) {
     if (command->kind == PLACEMENT_CONTROL) return command->control.request.hold.tenant.len > 0;
     return command->kind == PLACEMENT_ACCESS && (access_change_is_of_audit(&command->access) ||
                                                  command->access.permissions & ACCESS_APPEND);
 }
 
-static uint32_t version_of_ledger_grant(uint32_t permissions) {
+static uint32_t version_of_bookkeeping_grant(uint32_t permissions) {
     const uint32_t since = permissions & ACCESS_LEDGER_FORCE ? PLACEMENT_SINCE_CARD_PAYMENTS
                                                              : PLACEMENT_SINCE_ACCOUNTS;
     return PLACEMENT_COMMAND_VERSION_OF(since);
@@ -85,8 +85,8 @@ static uint32_t version_of_body(const struct placement_command *command) {
     if (command->kind == PLACEMENT_ACCESS && command->access.permissions & ACCESS_OF_TUPLE)
         return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_TUPLE_GRANTS);
     if (command->kind == PLACEMENT_ACCESS && command->access.permissions & ACCESS_OF_LEDGERS)
-        return version_of_ledger_grant(command->access.permissions);
-    if (needs_ledgers(command)) return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_LEDGERS);
+        return version_of_bookkeeping_grant(command->access.permissions);
+    if (needs_version_7(command)) return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_LEDGERS);
     if (command->kind == PLACEMENT_PERMIT || command->kind == PLACEMENT_CONTROL)
         return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_BACKUPS);
     if (command->kind == PLACEMENT_JOIN_TOKEN) return PLACEMENT_COMMAND_VERSION_JOIN_TOKEN;

@@ -94,7 +94,8 @@ struct range_store {
     struct range_spans *spans;
     struct range_ids *ids;
     struct range_fence *fence;
-    _Atomic uint64_t bar_floor, bar_until_us; /* RANGE_MAINTAIN_BAR_LEDGERS; a floor of 0: none */
+    _Atomic uint64_t bar_floor,
+        bar_until_us; /* RANGE_MAINTAIN_BAR_BOOKKEEPING; a floor of 0: none */
     struct range_beats *beats;
     struct range_fitness *fitness;
     struct range_deadlines *deadlines;

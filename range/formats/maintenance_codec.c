@@ -51,7 +51,7 @@ enum status range_maintenance_decode(struct slice bytes, struct range_maintenanc
         (request.kind == RANGE_MAINTAIN_CREATE && request.floor == 0))
         return STATUS_CORRUPTION;
     if (!decoder_finished(&in) || request.kind < RANGE_MAINTAIN_CHECKSUM ||
-        request.kind > RANGE_MAINTAIN_BAR_LEDGERS || request.floor > RANGE_FLOOR_MAX)
+        request.kind > RANGE_MAINTAIN_BAR_BOOKKEEPING || request.floor > RANGE_FLOOR_MAX)
         return STATUS_CORRUPTION;
     *ret_request = request;
     return STATUS_OK;

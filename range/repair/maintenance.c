@@ -116,7 +116,7 @@ enum status range_store_maintain(struct range_store *store, struct slice bytes, 
         break;
     case RANGE_MAINTAIN_FENCE:
         return fence(store, request.node_id, reply);
-    case RANGE_MAINTAIN_BAR_LEDGERS:
+    case RANGE_MAINTAIN_BAR_BOOKKEEPING:
         atomic_store(&store->bar_until_us, clock_monotonic_us(store->clock) + RANGE_BAR_US);
         atomic_store(&store->bar_floor, request.floor);
         break;

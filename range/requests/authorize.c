@@ -113,10 +113,9 @@ static bool permits_records(struct range_permission_check *check,
     return true;
 }
 
-/* A ledger's calls lock accounts for their callers. Routers pass on no other claim of such a user.
- */
-static bool permits_ledger_claim(struct range_permission_check *check,
-                                 const struct range_request *request) {
+/* Bookkeeping locks keys for its callers. Routers pass on no other claim of such a user. */
+static bool permits_bookkeeping_claim(struct range_permission_check *check,
+                                      const struct range_request *request) {
     for (uint32_t i = 0; i < request->key_count; i++)
         if (!range_permits_key(check, ACCESS_LEDGER, request->keys[i])) return false;
     return true;
@@ -136,7 +135,7 @@ static bool permits_get(struct range_permission_check *check, const struct range
     if (request->record_id.len > 0) return permits_records(check, request);
     if (request->claim && request->claim->end.len > 0)
         return permits_interval_claims(check, request);
-    if (request->claim && permits_ledger_claim(check, request)) return true;
+    if (request->claim && permits_bookkeeping_claim(check, request)) return true;
     if (!request->reserved)
         return range_permits_get(check, request->keys, request->key_count, request->claim);
     for (uint32_t i = 0; i < request->key_count; i++)

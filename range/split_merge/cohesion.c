@@ -1,6 +1,6 @@
-/* A range is cohesive if a split would part most of its writes, as in a ledger. Those would become
- * transactions over two ranges, at twice the cost, so such a range may grow larger than others
- * (range_size_limit).
+/* A range is cohesive if a split would part most of its writes, as with payments. Those would
+ * become transactions over two ranges, at twice the cost, so such a range may grow larger than
+ * others (range_size_limit).
  *
  *   body := cohesive u8 (0 or 1)                                 from cluster version 9 on
  *

@@ -175,11 +175,11 @@ void router_txn_write_with_lease(struct router_txn *txn, const struct txn_op *op
     }
     if (txn_op_traits(op->kind)->inserts)
         router_txn_write(txn, &(struct txn_op){.kind = TXN_OP_INSERT,
-                                               .may_damage_ledgers = op->may_damage_ledgers,
+                                               .has_consent = op->has_consent,
                                                .key = op->key});
     const struct txn_op put = {.kind = TXN_OP_PUT,
                                .tracked = true,
-                               .may_damage_ledgers = op->may_damage_ledgers,
+                               .has_consent = op->has_consent,
                                .key = op->key,
                                .value = op->value,
                                .lease = lease,

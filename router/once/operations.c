@@ -12,7 +12,7 @@ uint64_t router_once_checksum(const struct txn_op *ops, uint32_t count) {
         if (txn_key_is_reserved(ops[i].key)) continue; /* it attaches a key to its lease */
         struct txn_op *op = &asked.ops[asked.op_count++];
         *op = ops[i];
-        op->may_damage_ledgers = op->has_value = false;
+        op->has_consent = op->has_value = false;
         if (op->tracked) op->lease = 0;
     }
     const uint64_t checksum = txn_command_fingerprint_of(&asked) | 1;

@@ -88,9 +88,9 @@ static enum router_code deny(const struct kv_caller *caller,
     return ROUTER_DENIED;
 }
 
-/* No client can say that its id is private, so such a claim is one of a ledger's own calls. */
-static bool permits_ledger_claim(struct range_permission_check *check,
-                                 const struct router_request *request) {
+/* No client can say that its id is private, so such a claim is one of a layer's own calls. */
+static bool permits_bookkeeping_claim(struct range_permission_check *check,
+                                      const struct router_request *request) {
     if (!request->claim || !request->has_private_id) return false;
     for (uint32_t i = 0; i < request->key_count; i++)
         if (!range_permits_key(check, ACCESS_LEDGER, request->keys[i])) return false;
@@ -99,7 +99,7 @@ static bool permits_ledger_claim(struct range_permission_check *check,
 
 static bool permits(struct range_permission_check *check, const struct router_request *request) {
     if (request->op == ROUTER_GET)
-        return permits_ledger_claim(check, request) ||
+        return permits_bookkeeping_claim(check, request) ||
                range_permits_get(check, request->keys, request->key_count, request->claim);
     if (request->op == ROUTER_SCAN && request->claim)
         return range_permits_interval_claim(check, request->start, request->end, request->claim);

@@ -65,7 +65,7 @@ static Flotilla__V1__Add *write_add(struct arena *arena, const struct txn_op *fr
 Flotilla__V1__Operation *kv_op_to_proto(struct arena *arena, const struct txn_op *from) {
     Flotilla__V1__Operation *op = KV_NEW(arena, Flotilla__V1__Operation, flotilla__v1__operation);
     op->key = rpc_bytes_from_slice(from->key);
-    op->may_damage_ledgers = from->may_damage_ledgers;
+    op->may_damage_ledgers = from->has_consent;
     op->ttl_ms = from->ttl_ms;
     switch (from->kind) {
     case TXN_OP_PUT:

@@ -135,7 +135,7 @@ static void begin(const struct kv_backend *backend, struct rpc_call *rpc,
         .start = rpc_slice_from_bytes(request->start),
         .end = rpc_slice_from_bytes(request->end),
         .as_of = request->as_of,
-        .may_damage_ledgers = request->may_damage_ledgers,
+        .has_consent = request->may_damage_ledgers,
         .protected_prefix = router_protected_prefix(backend->router),
         .nonce = {prng_seed_from_system(), prng_seed_from_system()}};
     router_span_delete_init(&call->deletion, &config);

@@ -35,7 +35,7 @@ static void audit(const struct rpc_call *call, const Flotilla__V1__MaintainReque
         [RANGE_MAINTAIN_DISCARD] = "unsafe-recover discard",
         [RANGE_MAINTAIN_ERASE_TIDY] = "erase logs",
         [RANGE_MAINTAIN_ERASE_PURGE] = "erase files",
-        [RANGE_MAINTAIN_BAR_LEDGERS] = NULL,
+        [RANGE_MAINTAIN_BAR_BOOKKEEPING] = NULL,
     };
     struct range_maintenance request;
     struct buf detail = {0};

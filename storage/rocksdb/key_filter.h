@@ -10,7 +10,7 @@
  * 2. A scan begins only when the writes of earlier generations have ended, and so sees their keys.
  * 3. A scan covers its span only in the generation in which it began.
  *
- * The entries of journals are an exception. They are two thirds of a ledger's keys, and no write
+ * The entries of journals are an exception. They can be two thirds of all keys, and no write
  * asks for them, so the filter neither holds nor excludes them.
  *
  * Keys are given by their stem: in STORAGE_DATA without the version, elsewhere whole. Any thread

@@ -1,7 +1,7 @@
 /* Reads all that an add to a journal looks at, mostly with one seek.
  *
  * An *account* is a journaled counter such as "a/1/available", the head of its journal, and perhaps
- * its *parent* "a/1/", where a ledger keeps the terms that it guards. These rows are neighbours.
+ * its *parent* "a/1/", where a layer keeps the terms that it guards. These rows are neighbours.
  * The read only saves seeks: what it leaves unknown is read key by key. Threads: any. */
 #ifndef FLOTILLA_TXN_JOURNAL_ACCOUNT_H
 #define FLOTILLA_TXN_JOURNAL_ACCOUNT_H

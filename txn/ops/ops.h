@@ -39,11 +39,11 @@ struct txn_op {
     /* Its key is the scope of an idempotency key, and so the command's anchor. The request record
      * is a row of its own there, whatever the operation is. Since cluster version 8. */
     bool is_scope;
-    /* ledger/ has made it, so it needs the permission `ledger` in place of `write`. No client can
+    /* A layer has made it, so it needs ACCESS_LEDGER in place of `write`. No client can
      * set this. Since cluster version 8. */
     bool is_bookkeeping;
     /* It passes the safeguards (txn/safeguards.h). Since cluster version 9. */
-    bool may_damage_ledgers;
+    bool has_consent;
     /* DELETE: the sender's guards make sure that the key has a value. A command of one range then
      * writes the deletion without a read. Since cluster version 10. */
     bool has_value;
@@ -106,7 +106,7 @@ static inline bool txn_op_has_result(const struct txn_op *op) {
     return txn_op_traits(op->kind)->computes && !op->escrow;
 }
 
-static inline bool txn_op_is_of_ledger(const struct txn_op *op) {
+static inline bool txn_op_has_add_options(const struct txn_op *op) {
     return op->must_exist || op->wide || op->journal;
 }
 
@@ -120,7 +120,7 @@ static inline enum feature txn_ops_feature(const struct txn_op *ops, uint32_t co
         if (ops[i].is_scope) return FEATURE_SCOPED_KEYS;
         if (ops[i].is_bookkeeping) return FEATURE_ACCOUNTS;
         enum feature feature =
-            txn_op_is_of_ledger(&ops[i]) ? FEATURE_LEDGERS : txn_op_traits(ops[i].kind)->feature;
+            txn_op_has_add_options(&ops[i]) ? FEATURE_LEDGERS : txn_op_traits(ops[i].kind)->feature;
         if (feature != newest && feature_version(feature) > feature_version(newest))
             newest = feature;
     }

@@ -225,8 +225,9 @@ static enum rpc_call_kind kind_of(enum ledger_op op) {
     if (op == LEDGER_LIST_ACCOUNTS || op == LEDGER_LIST_PENDING || op == LEDGER_STATEMENT ||
         op == LEDGER_LIST_CHANGES || op == LEDGER_TRIAL_BALANCE || op == LEDGER_LIST_TRANSFERS)
         return RPC_KIND_SCAN;
-    return op == LEDGER_IMPORT || op == LEDGER_ARCHIVE || op == LEDGER_REDACT ? RPC_KIND_BULK
-                                                                              : RPC_KIND_LEDGER;
+    return op == LEDGER_IMPORT || op == LEDGER_ARCHIVE || op == LEDGER_REDACT
+               ? RPC_KIND_BULK
+               : RPC_KIND_BOOKKEEPING;
 }
 
 static void *service_new(const struct kv_backend *backend, const bool *ready) {

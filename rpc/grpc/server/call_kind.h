@@ -13,8 +13,8 @@ enum rpc_call_kind {
     RPC_KIND_WRITE,
     RPC_KIND_LOCKING_READ,
     RPC_KIND_COMMIT,
-    RPC_KIND_HOLD,   /* changes one */
-    RPC_KIND_LEDGER, /* changes an account, or makes or voids transfers */
+    RPC_KIND_HOLD,        /* changes one */
+    RPC_KIND_BOOKKEEPING, /* changes an account, or makes or voids transfers */
     RPC_KINDS,
 };
 

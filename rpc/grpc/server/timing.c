@@ -11,7 +11,7 @@ static const char *const kind_names[RPC_KINDS] = {
     [RPC_KIND_STEP] = "step",     [RPC_KIND_LEASE] = "lease",
     [RPC_KIND_BULK] = "bulk",     [RPC_KIND_WRITE] = "write",
     [RPC_KIND_COMMIT] = "commit", [RPC_KIND_LOCKING_READ] = "locking_read",
-    [RPC_KIND_HOLD] = "hold",     [RPC_KIND_LEDGER] = "ledger"};
+    [RPC_KIND_HOLD] = "hold",     [RPC_KIND_BOOKKEEPING] = "ledger"};
 static const char *const outcome_names[RPC_OUTCOMES] = {[RPC_OUTCOME_OK] = "ok",
                                                         [RPC_OUTCOME_REFUSED] = "refused",
                                                         [RPC_OUTCOME_BUSY] = "busy",
