@@ -1,6 +1,7 @@
 #!/bin/bash
-# Checks the one-way dependencies of docs/internals/architecture.md by reading every #include, and
-# the size of folders. Prints one line for each violation and ends with exit code 1 if there was one.
+# Checks the one-way dependencies of docs/internals/architecture.md by reading every #include, that
+# the store does not name the ledger, and the size of folders. Prints one line for each violation
+# and ends with exit code 1 if there was one.
 # Without arguments it checks the tree it is in; with a directory, that one.
 set -euo pipefail
 cd "${1:-$(dirname "$0")/..}"
@@ -21,20 +22,20 @@ allowed_for() {
     placement) echo placement/plan raft raft/host txn storage base ;;
     range) echo raft raft/host txn storage base ;;
     router) echo range txn storage base ;;
-    rpc) echo range router leases layers/ledger placement placement/plan raft raft/host txn storage base ;;
+    rpc) echo range router leases placement placement/plan raft raft/host txn storage base ;;
     layers/backup) echo layers/ledger placement router range txn storage base ;;
     leases | layers/ledger | layers/etcd) echo router range txn storage base ;;
     layers/ledger/files) echo layers/ledger txn storage base ;;
     layers/ledger/rpc) echo layers/ledger rpc "$(allowed_for rpc)" ;;
-    layers/backup/io) echo rpc layers/backup "$(allowed_for rpc)" ;;
+    layers/backup/io) echo rpc layers/backup layers/ledger "$(allowed_for rpc)" ;;
     layers/etcd/kv | layers/etcd/lock) echo layers/etcd leases router range txn storage base ;;
     layers/etcd/server | layers/etcd/json) echo layers/etcd layers/etcd/kv layers/etcd/lock layers/etcd/server rpc "$(allowed_for rpc)" ;;
     layers/etcd/import) echo layers/backup/io txn base ;;
     clients) echo rpc range router leases layers/ledger layers/ledger/rpc placement txn base ;;
     program) echo clients rpc "$(allowed_for rpc)" ;;
     layers/console/reading) echo layers/ledger/rpc "$(allowed_for layers/ledger/rpc)" ;;
-    layers/console) echo layers/console/reading program rpc "$(allowed_for rpc)" ;;
-    server) echo layers/ledger/rpc layers/console program clients layers/backup layers/etcd layers/etcd/server layers/etcd/json rpc "$(allowed_for rpc)" ;;
+    layers/console) echo layers/console/reading layers/ledger program rpc "$(allowed_for rpc)" ;;
+    server) echo layers/ledger layers/ledger/rpc layers/console program clients layers/backup layers/etcd layers/etcd/server layers/etcd/json rpc "$(allowed_for rpc)" ;;
     bench* | cmd | tests) echo "$folders $inner_folders" ;;
     esac
 }
@@ -71,11 +72,37 @@ library_rules() {
 RULES
 }
 
+# The store, and what it runs on. They include no layer, and do not name the ledger.
+store_folders="base raft storage txn range router leases placement rpc"
+
+# Where they may name it all the same: a pattern of the file, and one of the text.
+ledger_exceptions() {
+    cat <<'RULES'
+# The protos stay where the manual says, and the wire fixes their names.
+^rpc/proto/ .*
+^rpc/ flotilla\.v1\.Ledger|knows_ledgers|paused_ledgers_from
+^(rpc/kv/|leases/holds\.c|placement/state/settings\.c) may[-_]damage[-_]ledgers
+# The manual teaches these permissions, and stored grants are read by their prefix.
+^base/access/ .*
+. \bACCESS_(LEDGER|LEDGER_FORCE|OF_LEDGERS)\b
+^txn/safeguards\.h ACCESS_LEDGER_(PREFIX|END)
+# The manual teaches the settings, and what each cluster version brings.
+^base/control/(settings\.[ch]|features\.h) .*
+. ledger[-_]bar|LEDGER_BAR
+# Stored entries are read by the cluster version that brought them.
+^placement/state/versions\.h .*
+^(placement/state|txn)/ (PLACEMENT_SINCE|FEATURE)_LEDGERS
+# A label of the metric client_call_us.
+^rpc/grpc/server/timing\.c "ledger"
+RULES
+}
+
 # Deterministic state machines are handed time, threads, disk and network; they fetch none of it.
 pure_folders="raft raft/host txn placement/plan layers/backup leases layers/etcd layers/etcd/kv layers/etcd/lock"
 impure_headers='^(pthread|threads|time|unistd|fcntl|poll|signal|sys/.*|netinet/.*|arpa/.*)(\.h)?$|^base/(containers/mailbox|mutex)\.h$'
 
 libraries=$(library_rules)
+exceptions=$(ledger_exceptions)
 violations=0
 complain() {
     echo "$1: $2"
@@ -179,6 +206,18 @@ check_purity() { # file folder included
     fi
 }
 
+check_ledger_name() { # file line text
+    local text=$3 files allowed
+    while read -r files allowed; do
+        [[ $files != "#" && $1 =~ $files ]] || continue
+        while [[ -n $text && $text =~ $allowed ]]; do
+            text=${text/"${BASH_REMATCH[0]}"/}
+        done
+    done <<<"$exceptions"
+    [[ ${text,,} != *ledger* ]] ||
+        complain "$1:$2" "the store must not name the ledger (ledger_exceptions in tests/layering.sh)"
+}
+
 read -ra tops <<<"$folders tests"
 while IFS=: read -r file included; do
     [[ -n $file ]] || continue
@@ -203,6 +242,11 @@ while read -r file; do
     [[ $file =~ ^txn/(evaluation\.h|evaluate\.c|locks/(span_locks|lock_rows)\.c)$ ]] ||
         complain "$file" "ask the node's locks through txn/locks/span_locks.h, which keeps to the span"
 done < <(grep -rlsw --include='*.[ch]' all_locks txn)
+
+read -ra store <<<"$store_folders"
+while IFS=: read -r file line text; do
+    check_ledger_name "$file" "$line" "$text"
+done < <(grep -rIin ledger "${store[@]}")
 
 if [[ $files -eq 0 ]]; then
     complain "$PWD" "no source files found"

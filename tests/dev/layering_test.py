@@ -12,13 +12,17 @@ TOP = ("base raft storage txn range router leases layers/ledger placement rpc la
 
 
 def check(files):
+    return check_texts({name: f'#include "{included}"\n' for name, included in files.items()})
+
+
+def check_texts(files):
     with tempfile.TemporaryDirectory() as tree:
         for folder in TOP:
-            pathlib.Path(tree, folder).mkdir()
-        for name, included in files.items():
+            pathlib.Path(tree, folder).mkdir(parents=True)
+        for name, text in files.items():
             path = pathlib.Path(tree, name)
             path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_text(f'#include "{included}"\n')
+            path.write_text(text)
         return subprocess.run([CHECK, tree], capture_output=True, text=True, check=False)
 
 
@@ -53,6 +57,32 @@ class Layering(unittest.TestCase):
                 ("txn/a.c", "range/store.h", False)):
             with self.subTest(name=name, included=included):
                 done = check({name: included})
+                self.assertEqual(done.returncode, 0 if allowed else 1, done.stdout + done.stderr)
+                self.assertIn(f"{0 if allowed else 1} violations", done.stdout)
+
+    def test_the_store_includes_no_layer(self):
+        store = "base raft storage txn range router leases placement rpc".split()
+        layers = ("ledger", "ledger/rpc", "etcd", "backup", "console")
+        files = {f"{folder}/{i}.c": f"layers/{layer}/a.h"
+                 for folder in store for i, layer in enumerate(layers)}
+        done = check(files)
+        for name, included in files.items():
+            self.assertRegex(done.stdout, f'(?m)^{name}: .* must not include "{included}"')
+
+    def test_the_store_names_the_ledger_only_where_it_has_a_reason(self):
+        for name, text, allowed in (
+                ("range/read/a.c", "/* A Ledger's rows. */", False),
+                ("router/README.md", "The ledger uses it.", False),
+                ("rpc/meson.build", "rpc_uses = [ledger_dep]", False),
+                ("range/a.c", "permits(ACCESS_LEDGER, ACCESS_LEDGER);", True),
+                ("range/a.c", "permits_ledger(ACCESS_LEDGER);", False),
+                ("range/a.c", "has_prefix(ACCESS_LEDGER_PREFIX);", False),
+                ("rpc/kv/a.c", "from->may_damage_ledgers", True),
+                ("txn/a.c", "op->may_damage_ledgers", False),
+                ("rpc/proto/flotilla/v1/a.proto", "service Ledger {}", True),
+                ("server/a.c", "ledger_expiry_start();", True)):
+            with self.subTest(name=name, text=text):
+                done = check_texts({name: text + "\n", "base/a.c": ""})
                 self.assertEqual(done.returncode, 0 if allowed else 1, done.stdout + done.stderr)
                 self.assertIn(f"{0 if allowed else 1} violations", done.stdout)
 
