@@ -45,7 +45,7 @@ fuzz_targets = [
   ['rpc_core_words', [rpc_dep]],
   ['rpc_first_bytes', [rpc_dep]],
   ['rpc_frame', [rpc_dep]],
-  ['rpc_message', [rpc_dep]],
+  ['rpc_message', [ledger_rpc_dep]],
   ['shared_log', [memory_engine_dep]],
   ['shell_words', [cmd_dep]],
   ['short_key', [storage_dep]],

@@ -2,6 +2,7 @@
  * a budget of memory. No type can be unpacked without a row of limits, so the rows are all types.
  */
 #include "base/assert.h"
+#include "layers/ledger/rpc/message_limits.h"
 #include "rpc/grpc/message.h"
 #include "rpc/grpc/message_limits.h"
 
@@ -23,7 +24,7 @@ static void unpack(struct arena *arena, const struct rpc_message_limits *limits,
     ProtobufCMessage *message = NULL;
     enum status checked = rpc_message_check(limits, limits->type, bytes, &error);
     buf_clear(&error);
-    enum status status = rpc_message_unpack_request(arena, limits->type, bytes, &error, &message);
+    enum status status = rpc_message_unpack_request_within(arena, *limits, bytes, &error, &message);
     if (checked != STATUS_OK) ASSERT(status == STATUS_INVALID && arena->used_bytes == 0);
     ASSERT(status == STATUS_OK ? protobuf_c_message_check(message) : error.len > 0);
     ASSERT_CMP(arena->used_bytes, <=, budget_bytes(limits, bytes));
@@ -34,6 +35,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct arena arena = {0};
     for (size_t i = 0; rpc_message_limits_at(i); i++) {
         unpack(&arena, rpc_message_limits_at(i), slice_make(data, size));
+        arena_reset(&arena);
+    }
+    for (size_t i = 0; ledger_message_limits_at(i); i++) {
+        unpack(&arena, ledger_message_limits_at(i), slice_make(data, size));
         arena_reset(&arena);
     }
     arena_done(&arena);
