@@ -38,7 +38,7 @@ class Checkout(unittest.TestCase):
 class ChangedProto(unittest.TestCase):
     def setUp(self):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for folder in "clients", "ledger", "rpc/proto":
+        for folder in "clients", "layers/ledger", "rpc/proto":
             shutil.copytree(ROOT / folder, self.root / folder, ignore=shutil.ignore_patterns(
                 "node_modules", "dist", "generated", "__pycache__"))
 
