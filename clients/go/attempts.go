@@ -259,14 +259,6 @@ func (a *attempts) piped(call *kv.PipeCall) (*kv.PipeReply, error) {
 	keys := len(call.GetBatchGet().GetKeys())
 	a.require(steps+keys <= partsMax, "the request has over 10,000 keys or steps; split it")
 	attempt := func(ctx context.Context, l *link, limit time.Duration) (*kv.PipeReply, *failure) {
-		if hasTTL(write) && !l.takesTTL.Load() { // an older server would end the pipe of all calls
-			answer := &kv.WriteResponse{}
-			if f := l.call(ctx, keyValue+"Write", write, answer, limit); f != nil {
-				return nil, f
-			}
-			l.takesTTL.Store(true)
-			return &kv.PipeReply{Response: &kv.PipeReply_Write{Write: answer}}, nil
-		}
 		reply, f := l.openPipe().call(ctx, call, beforeTheEnd(limit))
 		if f == nil && reply.Response == nil {
 			return nil, l.failed(codes.Internal, "the reply is empty")
@@ -279,21 +271,7 @@ func (a *attempts) piped(call *kv.PipeCall) (*kv.PipeReply, error) {
 	return race(a, attempt)
 }
 
-func hasTTL(write *kv.WriteRequest) bool {
-	for _, operation := range write.GetOperations() {
-		if operation.TtlMs > 0 {
-			return true
-		}
-	}
-	return false
-}
-
 func (a *attempts) pipedWrite(write *kv.WriteRequest) (*kv.WriteResponse, error) {
-	for _, operation := range write.Operations {
-		if operation.MayDamageLedgers { // a server of release 0.5.0 would end the pipe of all calls
-			return unary[kv.WriteResponse](a, "Write", write)
-		}
-	}
 	reply, err := a.piped(&kv.PipeCall{Request: &kv.PipeCall_Write{Write: write}})
 	return reply.GetWrite(), err
 }

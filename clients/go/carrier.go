@@ -141,25 +141,7 @@ func (c streamCarrier) exchange(ctx context.Context, steps []*kv.TransactRequest
 		f.inDoubt = true // whatever its code, the step may have arrived
 		return 1, nil, f
 	}
-	outcome := answer.Outcome
-	isInvalid := outcome.GetState() == kv.Outcome_INVALID && !outcome.Standby && outcome.Ended == 0
-	if feature := recentFeatureOf(step); feature != "" && isInvalid {
-		outcome.Text += "; note that " + feature + " needs servers of release 0.7.0 or later"
-	}
 	return 1, answer, nil
 }
 
 func (c streamCarrier) close() { c.stream.close() }
-
-// recentFeatureOf names what an older server would refuse in the step, if there is such a thing.
-func recentFeatureOf(step *kv.TransactRequest) string {
-	switch {
-	case step.Snapshot:
-		return "a snapshot read"
-	case step.Lock:
-		return "a locked scan"
-	case len(step.GetBegin().GetScope()) > 0:
-		return "a transaction's Scope"
-	}
-	return ""
-}

@@ -1,9 +1,8 @@
-// Transactions at a scripted server that is slow, frozen or older.
+// Transactions at a scripted server that is slow or frozen.
 
 package flotilla_test
 
 import (
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,18 +18,13 @@ import (
 // pipedTransactions takes transactions on its pipes. It answers other calls at once.
 type pipedTransactions struct {
 	kv.UnimplementedKeyValueServer
-	isOlder bool // it does not, and refuses recent fields
-	answer  func(pipe int32, send func(*kv.TransactResponse))
-	pipes   atomic.Int32
+	answer func(pipe int32, send func(*kv.TransactResponse))
+	pipes  atomic.Int32
 }
 
 func (s *pipedTransactions) Pipe(stream kv.KeyValue_PipeServer) error {
 	number := s.pipes.Add(1)
-	headers := metadata.Pairs("flotilla-transactions", "1")
-	if s.isOlder {
-		headers = metadata.Pairs("flotilla-node", "0")
-	}
-	err := stream.SendHeader(headers)
+	err := stream.SendHeader(metadata.Pairs("flotilla-transactions", "1"))
 	for err == nil {
 		var request *kv.PipeRequest
 		request, err = stream.Recv()
@@ -51,21 +45,8 @@ func (s *pipedTransactions) Pipe(stream kv.KeyValue_PipeServer) error {
 	return err
 }
 
-// Transact has the client try again, unless it plays an older server that refuses a field.
-func (s *pipedTransactions) Transact(stream kv.KeyValue_TransactServer) error {
-	for s.isOlder {
-		step, err := stream.Recv()
-		if err != nil {
-			return err
-		}
-		outcome := &kv.Outcome{}
-		if step.GetBegin() == nil || step.GetBegin().Scope != nil {
-			outcome.State = kv.Outcome_INVALID
-		}
-		if err := stream.Send(&kv.TransactResponse{Outcome: outcome}); err != nil {
-			return err
-		}
-	}
+// Transact has the client try again.
+func (s *pipedTransactions) Transact(kv.KeyValue_TransactServer) error {
 	return status.Error(codes.ResourceExhausted, "take the pipe")
 }
 
@@ -82,28 +63,6 @@ func committed(version int32) *kv.TransactResponse {
 }
 
 func putOne(txn *flotilla.Txn) error { txn.Put("k", nil); return nil }
-
-func TestAnOlderServersRefusalNamesTheRelease(t *testing.T) {
-	scoped := []flotilla.Option{flotilla.IdempotencyKey("k"), flotilla.Scope("k")}
-	for feature, function := range map[string]func(*flotilla.Txn) error{
-		"a snapshot read": func(txn *flotilla.Txn) error {
-			return errorOf(txn.Snapshot().Get(ctx, "k"))
-		},
-		"a locked scan": func(txn *flotilla.Txn) error {
-			txn.Locked().Scan(ctx, flotilla.Prefix("k"), nil).Next()
-			return nil
-		},
-		"Scope": putOne,
-	} {
-		var options []flotilla.Option
-		if feature == "Scope" {
-			options = scoped
-		}
-		_, err := (&pipedTransactions{isOlder: true}).client(t).Transact(ctx, function, options...)
-		fails(t, err, flotilla.ErrInvalid)
-		equal(t, strings.Contains(err.Error(), feature+" needs servers of release 0.7.0"), true)
-	}
-}
 
 func TestATransactionLeavesASilentPipe(t *testing.T) {
 	t.Parallel()

@@ -65,8 +65,6 @@ type link struct {
 	pipeMu sync.Mutex
 	pipe   *pipe
 	joiner joiner
-
-	takesTTL atomic.Bool // its server has answered a write with a ttl
 }
 
 func (c *Client) newCluster(addresses []string, logsIn bool) *cluster {

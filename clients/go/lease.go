@@ -114,7 +114,16 @@ var callLease = unary[kv.LeaseResponse]
 // and no IdempotencyKey.
 func (c *Client) WriteWithLease(ctx context.Context, id LeaseID, steps []Step,
 	options ...Option) (Written, error) {
-	return c.writing(ctx, steps, options...).withLease(int64(id))
+	a := c.writing(ctx, steps, options...)
+	a.require(id != 0, "no lease has the id 0")
+	answer, err := callLease(a, "WriteWithLease", &kv.LeaseRequest{Id: int64(id), Write: a.write})
+	if err != nil {
+		return Written{}, err
+	}
+	if answer.Result == kv.LeaseResponse_NOT_FOUND {
+		return Written{}, errLeaseEnded
+	}
+	return written(answer.Write), refusalOf(a.write, answer.Write, nil)
 }
 
 // PutWithTTL is a Write of one Put WithTTL.
@@ -123,67 +132,15 @@ func (c *Client) PutWithTTL(ctx context.Context, key string, value []byte, ttl t
 	return c.Write(ctx, []Step{WithTTL(Put(key, value), ttl)}, options...)
 }
 
-func isLonePutWithTTL(w *kv.WriteRequest) bool {
+// setFallbackLease completes a lone put with a ttl. The request's record includes that field, so a
+// repeat must have the same, also one of a put that an earlier release has sent.
+func setFallbackLease(w *kv.WriteRequest) {
 	if len(w.Operations) != 1 || len(w.Guards)+len(w.HoldEnds) > 0 || w.IdempotencyKey != nil {
-		return false
+		return
 	}
-	_, isPut := w.Operations[0].Action.(*kv.Operation_Put)
-	return isPut && w.Operations[0].TtlMs > 0
-}
-
-// putWithTTL sends such a put. Before cluster version 10, its key gets a lease of its own.
-func (c *Client) putWithTTL(ctx context.Context, a *attempts) (Written, error) {
-	put := Operation(*a.write.Operations[0])
-	ttlMs := put.TtlMs
-	// The id of the lease comes from the request, since a repeat must be the same write.
-	digest := sha256.Sum256(fmt.Appendf(nil, "%x %x %d", a.write.RequestId, put.Key, ttlMs))
-	id := int64(binary.BigEndian.Uint64(digest[:])>>1 | 1) // above 0
-	a.write.FallbackLease = id
-	done, err := a.send()
-	if !errors.Is(err, ErrInvalid) {
-		return done, err
+	put := w.Operations[0]
+	if _, isPut := put.Action.(*kv.Operation_Put); isPut && put.TtlMs > 0 {
+		digest := sha256.Sum256(fmt.Appendf(nil, "%x %x %d", w.RequestId, put.Key, put.TtlMs))
+		w.FallbackLease = int64(binary.BigEndian.Uint64(digest[:])>>1 | 1) // above 0
 	}
-	// If the put itself is at fault, that is said again.
-	if err := c.grantForPut(ctx, id, ttlMs); err != nil {
-		return Written{}, err
-	}
-	put.TtlMs = 0
-	again := c.writing(ctx, []Step{put}, RequestID(string(a.write.RequestId)))
-	return again.withLease(id) // a lease that stays empty expires all the same
-}
-
-// grantForPut creates the lease of a PutWithTTL. If an earlier attempt has created it, its time
-// starts again, unless it has the key already: a repeat must not prolong the key.
-func (c *Client) grantForPut(ctx context.Context, id int64, ttlMs uint64) error {
-	a := c.reading(ctx)
-	answer, err := callLease(a, "GrantLease", &kv.LeaseRequest{Id: id, TtlMs: ttlMs})
-	if err != nil {
-		return err
-	}
-	if answer.Result != kv.LeaseResponse_EXISTS {
-		return nil
-	}
-	answer, err = callLease(a, "GetLease", &kv.LeaseRequest{Id: id, WithKeys: true})
-	// A user who may not see the keys cannot know, and takes the lease for empty.
-	if err != nil && !errors.Is(err, ErrDenied) {
-		return err
-	}
-	if len(answer.Keys) > 0 {
-		return nil
-	}
-	_, err = callLease(a, "RenewLease", &kv.LeaseRequest{Id: id})
-	return err
-}
-
-// withLease sends the call's write under a lease.
-func (a *attempts) withLease(id int64) (Written, error) {
-	a.require(id != 0, "no lease has the id 0")
-	answer, err := callLease(a, "WriteWithLease", &kv.LeaseRequest{Id: id, Write: a.write})
-	if err != nil {
-		return Written{}, err
-	}
-	if answer.Result == kv.LeaseResponse_NOT_FOUND {
-		return Written{}, errLeaseEnded
-	}
-	return written(answer.Write), refusalOf(a.write, answer.Write, nil)
 }

@@ -79,36 +79,22 @@ func (l *Ledger) changing(ctx context.Context, id string) *attempts {
 
 func sameID(id string) string { return fmt.Sprintf("the id %q", id) }
 
+// newChangeID returns the id of a change. By default that is random.
+func (l *Ledger) newChangeID() string {
+	if l.changeID != "" {
+		return l.changeID
+	}
+	return string(newRequestID())
+}
+
 // callLedger makes a call with retries. The answer is nil after an error.
 func callLedger[Answer any](a *attempts, method string, request proto.Message) (*Answer, error) {
-	return callOrFallBack[Answer](a, method, request, nil)
-}
-
-// callOnce sets the request's change id, to which field points. Before cluster version 9, the call
-// does without a random one.
-func callOnce[Answer any](l *Ledger, a *attempts, method string, request proto.Message,
-	field *string) (*Answer, error) {
-	var plain proto.Message
-	*field = l.changeID
-	if l.changeID == "" {
-		plain = proto.Clone(request)
-		*field = string(newRequestID())
-	}
-	return callOrFallBack[Answer](a, method, request, plain)
-}
-
-// callOrFallBack sends the fallback, if there is one, to a server that finds the request invalid.
-func callOrFallBack[Answer any](a *attempts, method string,
-	request, fallback proto.Message) (*Answer, error) {
 	_, err := proto.Marshal(request) // in an attempt, this error would pass for a broken stream
 	a.require(err == nil, needsUTF8)
 	return race(a, func(ctx context.Context, l *link, limit time.Duration) (*Answer, *failure) {
 		answer := new(Answer)
 		message := any(answer).(proto.Message)
 		f := l.callJoined(ctx, ledgerService+method, request, message, limit)
-		if fallback != nil && f != nil && f.code == codes.InvalidArgument && !f.Is(ErrStandby) {
-			f = l.callJoined(ctx, ledgerService+method, fallback, message, limit)
-		}
 		if f != nil && f.code == codes.FailedPrecondition { // final only from this service
 			f = &failure{code: f.code, kind: ErrDamaged, text: f.text}
 		}

@@ -59,7 +59,8 @@ func (l *Ledger) Open(ctx context.Context, id, currency string,
 		option(request)
 	}
 	a := l.changing(ctx, id)
-	answer, err := callOnce[kv.AccountResponse](l, a, "OpenAccount", request, &request.ChangeId)
+	request.ChangeId = l.newChangeID()
+	answer, err := callLedger[kv.AccountResponse](a, "OpenAccount", request)
 	return changedAccount(answer, err)
 }
 
@@ -112,7 +113,8 @@ func (l *Ledger) setState(ctx context.Context, id string, state kv.AccountState)
 func (l *Ledger) update(ctx context.Context, request *kv.UpdateAccountRequest) (Account, error) {
 	request.Ledger = l.name
 	a := l.changing(ctx, request.Id)
-	answer, err := callOnce[kv.AccountResponse](l, a, "UpdateAccount", request, &request.ChangeId)
+	request.ChangeId = l.newChangeID()
+	answer, err := callLedger[kv.AccountResponse](a, "UpdateAccount", request)
 	return changedAccount(answer, err)
 }
 

@@ -62,8 +62,7 @@ func (l *Ledger) sendPart(ctx context.Context, part []*kv.NewTransfer) ([]Transf
 	a := l.client.changing(ctx)
 	a.same = sameIDs
 	request := &kv.TransferBatchRequest{Ledger: l.name, Transfers: part, WithUnknown: true}
-	plain := &kv.TransferBatchRequest{Ledger: l.name, Transfers: part} // for servers up to 0.6.0
-	answer, err := callOrFallBack[kv.TransferBatchResponse](a, "TransferBatch", request, plain)
+	answer, err := callLedger[kv.TransferBatchResponse](a, "TransferBatch", request)
 	if err != nil {
 		return nil, err
 	}

@@ -111,7 +111,8 @@ func (l *Ledger) ReversePart(ctx context.Context, id, of string, legs []Leg,
 func (l *Ledger) Void(ctx context.Context, id string) (Transfer, error) {
 	request := &kv.TransferName{Ledger: l.name, Id: id}
 	a := l.changing(ctx, id)
-	answer, err := callOnce[kv.TransferResponse](l, a, "VoidTransfer", request, &request.ChangeId)
+	request.ChangeId = l.newChangeID()
+	answer, err := callLedger[kv.TransferResponse](a, "VoidTransfer", request)
 	if err != nil {
 		return Transfer{}, err
 	}
@@ -179,7 +180,8 @@ func (l *Ledger) importAll(a *attempts, transfers []NewTransfer,
 	if dryRun {
 		answer, err = callLedger[kv.TransferBatchResponse](a, method, request)
 	} else {
-		answer, err = callOnce[kv.TransferBatchResponse](l, a, method, request, &request.ChangeId)
+		request.ChangeId = l.newChangeID()
+		answer, err = callLedger[kv.TransferBatchResponse](a, method, request)
 	}
 	if err != nil {
 		return nil, err

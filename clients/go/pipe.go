@@ -227,7 +227,7 @@ func (p *pipe) run() {
 		var message kv.PipeResponse
 		if f := s.receive(&message); f != nil {
 			if f.code == codes.InvalidArgument {
-				f.kind = nil // not final: an old server lacks a field, perhaps of another call
+				f.kind = nil // not final: the server lacks a field, perhaps of another call
 			}
 			p.cause = f
 			return

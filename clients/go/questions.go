@@ -67,8 +67,8 @@ func (c *Client) SplitKeys(ctx context.Context, span Span, parts int) ([]string,
 	return keys, err
 }
 
-// rangeBounds returns the keys behind least and up to greatest at which ranges begin, as a hint. An
-// older cluster tells none, nor does a user get any who may not scan there.
+// rangeBounds returns the keys behind least and up to greatest at which ranges begin, as a hint. A
+// user who may not scan there gets none.
 func (c *Client) rangeBounds(ctx context.Context, least, greatest string) (bounds []string) {
 	// A cluster that does not answer should be reported by the write, and not much later.
 	timeout := c.config.Timeout

@@ -74,7 +74,7 @@ func Min(key string, number int64) Operation {
 	return Operation{Key: []byte(key), Action: &kv.Operation_Min{Min: number}}
 }
 
-// A Number is a delta or a bound. Only a *big.Int needs cluster version 7.
+// A Number is a delta or a bound.
 type Number interface {
 	~int | ~int32 | ~int64 | *big.Int
 }
@@ -113,7 +113,7 @@ func Escrow() AddOption { return func(a *kv.Add) { a.Escrow = true } }
 func MustExist() AddOption { return func(a *kv.Add) { a.MustExist = true } }
 
 // GiveBackIfExists lets a hold end although the key has been deleted: this add's give-back is then
-// dropped. It has no effect outside a Reservation, and needs cluster version 8.
+// dropped. It has no effect outside a Reservation.
 func GiveBackIfExists() AddOption { return func(a *kv.Add) { a.GiveBackIfExists = true } }
 
 // Journal leaves an entry for Client.Statement. The note may be empty.

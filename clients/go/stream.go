@@ -33,8 +33,6 @@ var (
 	bothWays = &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
 	// grpc-go turns an HTTP status into a code of gRPC, and only its text tells the two apart.
 	httpStatus = regexp.MustCompile(`HTTP status code(?: received from server:)? (\d+)`)
-	// Releases up to 0.2.0 send no reason.
-	notWritten = regexp.MustCompile(`this attempt changed nothing|nothing was changed`)
 	finalKinds = map[codes.Code]error{codes.InvalidArgument: ErrInvalid,
 		codes.Unimplemented: ErrInvalid, codes.PermissionDenied: ErrDenied}
 )
@@ -250,7 +248,7 @@ func (s *stream) failureAtEnd(end *status.Status, reason string) *failure {
 	case kind != nil:
 		f.kind = kind
 		f.inDoubt = false
-	case reason == "NOT_WRITTEN", reason == "" && notWritten.MatchString(f.text):
+	case reason == "NOT_WRITTEN":
 		f.inDoubt = false
 	case reason == "" && !f.final() && s.sentBytes.Load() >= proxyCutBytes:
 		f.text += cutAdvice

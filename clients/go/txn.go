@@ -344,14 +344,10 @@ func (t *Txn) openCarrier() (carrier, *failure) {
 // call's time, as long as its server sends heartbeats.
 func (t *Txn) silenceMax() time.Duration {
 	left := greater(t.runs.left(), time.Second)
-	switch {
-	case !t.locks || t.answer == nil:
+	if !t.locks || t.answer == nil {
 		return lesser(left, greater(t.runs.patience(), time.Second))
-	case t.answer.SendsHeartbeats:
-		return lesser(left, greater(t.runs.patience(), attemptTime))
-	default: // servers before 0.4.0 are silent during a wait for a lock
-		return left
 	}
+	return lesser(left, greater(t.runs.patience(), attemptTime))
 }
 
 // failureOfCommit judges the answer to a commit, or the carrier's failure in its place. It returns

@@ -55,13 +55,9 @@ type Written struct {
 func (c *Client) Write(ctx context.Context, steps []Step, options ...Option) (Written, error) {
 	a := c.writing(ctx, steps, options...)
 	a.anchor = anchorOf(a.write)
-	if a.err == nil && isLonePutWithTTL(a.write) {
-		return c.putWithTTL(ctx, a)
+	if a.err == nil {
+		setFallbackLease(a.write)
 	}
-	return a.send()
-}
-
-func (a *attempts) send() (Written, error) {
 	answer, err := a.pipedWrite(a.write)
 	if err != nil {
 		return Written{}, err

@@ -54,7 +54,6 @@ export class PipeCarrier implements Carrier, Owner {
     const state = answer.outcome?.state;
     this.mayBeOpen = state === "OPEN";
     if (state === "UNAVAILABLE" || state === "UNKNOWN") this.route.way?.rest();
-    answer.sendsHeartbeats = true; // a pipe has them without asking
     return answer;
   }
 
@@ -96,7 +95,7 @@ export class StreamCarrier implements Carrier {
       for (let isHeard = false; ; isHeard = true) {
         const timeoutMs = silence(message.length, isHeard) + GRACE_MS;
         const answer = await within(timeoutMs, this.stream.receive(), this.link.address);
-        if (!answer.heartbeat) return withAdvice(answer, step);
+        if (!answer.heartbeat) return answer;
       }
     } catch (error) {
       const failure = asFailure(error);
@@ -113,17 +112,4 @@ export class StreamCarrier implements Carrier {
 
 export function asksForLock(step: TransactRequest): boolean {
   return Boolean(step.forUpdate) || Boolean(step.lock);
-}
-
-/** An older server refuses a field that it does not know. */
-function withAdvice(answer: TransactResponse, step: TransactRequest): TransactResponse {
-  const { outcome } = answer;
-  if (outcome?.state !== "INVALID" || outcome.standby || outcome.ended !== "REASON_NONE") {
-    return answer;
-  }
-  let feature = step.begin?.scope && "a transaction's scope";
-  if (step.snapshot) feature = "a snapshot read";
-  if (step.lock) feature = "a locked scan";
-  if (feature) outcome.text += `; note that ${feature} needs servers of release 0.7.0 or later`;
-  return answer;
 }

@@ -6,7 +6,7 @@ import { withReason } from "./abort";
 import { putBulk, type Pairs } from "./bulk";
 import { deleteSpan, type DeleteSpanOptions } from "./deletion";
 import { Invalid, type Unknown } from "./errors";
-import { isLoneExpiringPut, putExpiring } from "./expiring";
+import { withFallbackLease } from "./expiring";
 import * as holds from "./holds";
 import * as journals from "./journals";
 import { withJson } from "./json";
@@ -282,9 +282,9 @@ export class Client {
     const { lease } = options;
     const write = { ...writeRequest(steps, options), holdEnds: holds.toHoldEnds(options.holdEnds) };
     if (lease !== undefined) return writeWithLease(this.session, lease, write, options);
-    if (isLoneExpiringPut(write)) return putExpiring(this.session, write, options);
     const attempts = this.session.writing(options, write);
-    return written(write, promised((await this.session.piped({ write }, attempts)).write));
+    const reply = await this.session.piped({ write: withFallbackLease(write) }, attempts);
+    return written(write, promised(reply.write));
   }
 
   /** A write that sets one key. */

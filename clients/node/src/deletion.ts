@@ -46,7 +46,7 @@ export async function deleteSpan(
   const { start, end } = toDoomedSpan(span, options);
   const request = {
     start, end, toLastKey: end.length === 0, asOf: "0",
-    ...options.mayDamageLedgers && { mayDamageLedgers: true }, // an older server refuses even false
+    ...options.mayDamageLedgers && { mayDamageLedgers: true },
   };
   for (let deleted = 0, begun = false; ;) {
     const attempts = session.writing(options);

@@ -153,7 +153,7 @@ export async function reserve(
     onConfirm: toOperations(options, "onConfirm"),
     onRelease: toOperations(options, "onRelease"),
     onLapse: toOperations(options, "onLapse"),
-    ...options.giveBackIgnoresBounds && { giveBackIgnoresBounds: true }, // unknown to 0.3.0
+    ...options.giveBackIgnoresBounds && { giveBackIgnoresBounds: true },
     ttlMs: toTtlMs(options.ttlMs),
     write,
   };

@@ -8,9 +8,7 @@ import { checkOptions, timerMs, toInt64, toTtlMs, type CallOptions, type Written
 import { Waiter } from "./waiter";
 import { Watch } from "./watch";
 import { KEY_VALUE, promised, type LeaseRequest, type LeaseResponse } from "./wire";
-import {
-  ifAbsent, ifVersion, put, withId, writeRequest, written, type Step, type WriteRequest,
-} from "./writes";
+import { ifVersion, withId, written, type Step, type WriteRequest } from "./writes";
 
 const RENEW_PAUSE_MS = 100;
 const ABORTED_REVOKE_MS = 1000;
@@ -146,15 +144,6 @@ interface Wish {
   signal?: AbortSignal;
 }
 
-async function tryLock(session: Session, lease: Lease, wish: Wish): Promise<bigint> {
-  const { key, value } = wish;
-  const request = { id: toInt64(lease.id), write: writeRequest([ifAbsent(key), put(key, value)]) };
-  // A put that stays in doubt ends with the lease, so it counts as not done.
-  const attempts = session.reading(wish);
-  const answer = promised((await askLease(session, "WriteWithLease", request, attempts)).write);
-  return answer.refusal === "REFUSAL_GUARD" ? 0n : written(request.write, answer).version;
-}
-
 function only(key: Buffer): { start: Buffer; end: Buffer } {
   return { start: key, end: Buffer.concat([key, Buffer.of(0)]) };
 }
@@ -164,43 +153,13 @@ async function holderOf(session: Session, wish: Wish) {
   return promised((await session.piped({ get }, session.reading(wish))).get);
 }
 
-async function awaitRelease(session: Session, wish: Wish, waitMs: number): Promise<void> {
-  const { key, signal } = wish;
-  const holder = await holderOf(session, wish);
-  if (!holder.found) return;
-  const events = await Watch.begin(
-    session, only(key), { after: BigInt(holder.asOf), ordered: false, signal });
-  const timer = setTimeout(() => events.close(), timerMs(waitMs));
-  try {
-    for await (const event of events) if (event.deleted) return;
-  } catch (error) {
-    if (!(error instanceof Compacted)) throw error;
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
-/** Where there is no line, all waiters try for the key whenever it is deleted. 0: time is up. */
-async function race(
-  session: Session, lease: Lease, wish: Wish, deadline: number,
-): Promise<bigint> {
-  for (;;) {
-    const token = await tryLock(session, lease, wish);
-    const leftMs = deadline - performance.now();
-    if (token > 0n || !(leftMs > 0)) return token;
-    await awaitRelease(session, wish, Math.min(leftMs, lease.ttlMs));
-  }
-}
-
 /** The token, or 0 to begin again with a new lease, as when an outage has ended this one. */
 async function acquire(
   session: Session, lease: Lease, wish: Wish, deadline: number,
 ): Promise<bigint> {
   try {
     const waiter = new Waiter(session, lease.id, wish.key, wish.value, wish.signal);
-    let token = await waiter.standInLine(deadline);
-    if (token === undefined && waiter.mayBeInLine) return 0n;
-    token ??= await race(session, lease, wish, deadline);
+    const token = await waiter.standInLine(deadline);
     if (token === 0n) throw new Conflict(`${quoted(wish.key)} is still locked after waitMs`);
     if (!lease.alive) await lease.renew({ signal: wish.signal }); // after a late replay
     return token;

@@ -97,11 +97,6 @@ export async function within<T>(
   }
 }
 
-/** Releases up to 0.2.0 send no reason. Nothing else may read a server's text. */
-function reasonOfReleasedText(text: string): string {
-  return /this attempt changed nothing|nothing was changed/.test(text) ? "NOT_WRITTEN" : "OTHER";
-}
-
 function asIs(message: Buffer): Buffer {
   return message;
 }
@@ -177,7 +172,6 @@ function streamsMaxOf(client: grpc.Client): number {
 /** It opens spare connections while all streams of the first one are taken. */
 export class Link {
   rejected = false;
-  provenVersion = 0; // its server has answered a write that needs this cluster version
   readonly openedAt = performance.now();
   private closed = false;
   private onDrained?: () => void;
@@ -221,7 +215,7 @@ export class Link {
       text = "the stream was reset, as a proxy does at its limits; see docs/proxies.md";
     }
     this.rejected ||= code === Code.UNAUTHENTICATED;
-    const reason = String(stated ?? reasonOfReleasedText(text));
+    const reason = String(stated ?? "");
     const pauseUs = String(trailers?.get("flotilla-retry-after-us")[0]);
     const pauseMs = /^\d+$/.test(pauseUs) ? Number(pauseUs) / 1000 : 0;
     return new Failure(code, `${this.address}: ${text}`, reason !== "NOT_WRITTEN", pauseMs, reason);

@@ -49,8 +49,8 @@ export async function splitKeys(
 }
 
 /**
- * The keys behind `least` and up to `greatest` at which ranges begin, as a hint. An older cluster
- * tells none, nor does a user get any who may not scan there.
+ * The keys behind `least` and up to `greatest` at which ranges begin, as a hint. A user who may not
+ * scan there gets none.
  */
 export async function rangeBounds(
   session: Session, least: Buffer, greatest: Buffer, options: CallOptions,

@@ -14,8 +14,8 @@ import { Pace, Race } from "./race";
 import type { Server } from "./server";
 import { Switches } from "./standby";
 import { toMs, type CallOptions } from "./values";
-import { KEY_VALUE, promised, type Method, type PipeCall, type PipeReply } from "./wire";
-import { anchorOf, versionNeeded, type WriteRequest } from "./writes";
+import { type Method, type PipeCall, type PipeReply } from "./wire";
+import { anchorOf, type WriteRequest } from "./writes";
 
 const CALLS_MAX = 2048;
 const FIRST_ROUND_MS = 1500; // calls wait so long to hear whether the standby has taken over
@@ -159,10 +159,7 @@ export class Attempts {
 type Try<T> = (link: Link, race: Owner, server: Server) => Promise<T>;
 
 export class Session {
-  /** Until then, a transaction with an idempotency key keeps off the pipe, as such a write does. */
-  hasBegunUnderKey = false;
   private closed = false;
-  private provenVersion = 0; // the cluster has taken a write that needs it, so all nodes have it
   private readonly line = new Line(CALLS_MAX);
   readonly places = new Places();
   readonly pace = new Pace();
@@ -220,11 +217,10 @@ export class Session {
    * For one run of a transaction: a pipe to the leader of its first key if one is open, and else
    * the pipe or a stream of `link`, which is the session's own.
    */
-  carrier(link: Link, firstKey: Buffer, isUnderKey: boolean): Carrier {
-    const mayPipe = !isUnderKey || this.hasBegunUnderKey;
+  carrier(link: Link, firstKey: Buffer): Carrier {
     const { leaders } = this;
     const way = leaders.enter(firstKey, link.address);
-    if (mayPipe && way?.pipe?.takesTransactions()) {
+    if (way?.pipe?.takesTransactions()) {
       const onReply = ({ hint }: PipeReply): void => {
         if (hint) leaders.learn(hint);
       };
@@ -237,7 +233,7 @@ export class Session {
     };
     try {
       const pipe = joiner?.enter(link);
-      if (!mayPipe || !pipe?.takesTransactions()) return new StreamCarrier(link, onClose);
+      if (!pipe?.takesTransactions()) return new StreamCarrier(link, onClose);
       const onReply = (reply: PipeReply): void => leaders.heardAtHome(pipe, reply);
       return new PipeCarrier(pipe, { onReply, onClose });
     } catch (error) {
@@ -374,21 +370,12 @@ export class Session {
   private async pipedInLine(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
     if (!this.line.tryEnter(false)) await attempts.waitIn(this.line);
     try {
-      const needed = call.write ? versionNeeded(call.write) : 0;
       const atHome: Try<PipeReply> = async (link, race, server) => {
-        if (needed > link.provenVersion) { // an older server would end the pipe of all calls
-          const write = await link.call(
-            KEY_VALUE.Write, promised(call.write), attempts.limitMs(), race);
-          link.provenVersion = Math.max(link.provenVersion, needed);
-          this.provenVersion = Math.max(this.provenVersion, needed);
-          return { write } as PipeReply;
-        }
         const pipe = server.pipe(link);
         const reply = await pipe.call(call, attempts.limitMs(), undefined, race);
         this.leaders.heardAtHome(pipe, reply);
         return reply;
       };
-      if (needed > this.provenVersion) return await this.atHome(attempts, atHome);
       return await attempts.race((race) => this.askLeader(race, call, attempts, atHome));
     } finally {
       this.line.leave();

@@ -66,7 +66,6 @@ export interface TransactionScanOptions extends ScanOptions {
   lock?: boolean;
 }
 
-/** An older server refuses a field that it does not know, so one that is not needed is left out. */
 function toReadKind(
   options: TransactionReadOptions & TransactionScanOptions, locking: "forUpdate" | "lock",
 ): TransactRequest {
@@ -268,7 +267,7 @@ export class Attempt {
     try {
       const link = await attempts.abortable(Promise.resolve(session.link(attempts)));
       this.checkNotEnded();
-      return this.carrier = session.carrier(link, firstKey, Boolean(begin.idempotencyKey));
+      return this.carrier = session.carrier(link, firstKey);
     } catch (error) {
       throw this.blame(asFailure(error), address).notDone();
     }
@@ -282,7 +281,6 @@ export class Attempt {
     }
     for (;;) {
       const answer = await this.exchange(carrier, steps.splice(0, carrier.stepsMax));
-      if (this.begin.idempotencyKey) this.session.hasBegunUnderKey = true;
       if (steps.length === 0) return answer;
     }
   }
@@ -310,10 +308,6 @@ export class Attempt {
     if (outcome.ended === "REASON_ENDED" || outcome.ended === "REASON_IDLE") {
       throw new Ended(outcome.text, outcome.ended === "REASON_IDLE");
     }
-    if (outcome.state === "INVALID" && step.lease && carrier.stepsMax === 1) {
-      throw new Invalid(`${outcome.text}; a server of release 0.2.0 takes no lease in a `
-        + "transaction, so upgrade it, or use write() with { lease }");
-    }
     throw this.errorOf(outcome);
   }
 
@@ -326,15 +320,11 @@ export class Attempt {
     return failure;
   }
 
-  /**
-   * For the next exchange. A server that has said nothing yet is left soonest. Servers before 0.4.0
-   * are silent while a step waits for a lock.
-   */
+  /** For the next exchange. A server that has said nothing yet is left soonest. */
   private silence(): Silence {
     const { last } = this;
     const deadline = performance.now() + this.attempts.leftMs();
-    const mayBeSilent = this.locks && last !== undefined && !last.sendsHeartbeats;
-    const shareMs = mayBeSilent ? Infinity : this.attempts.shareMs();
+    const shareMs = this.attempts.shareMs();
     return (bytes, isHeard) => {
       const dueMs = shareMs + (last || isHeard ? OVERDUE_MS : 0) + bytes / UPLOAD_BYTES_PER_MS;
       return Math.max(Math.min(dueMs, deadline - performance.now()), -GRACE_MS);

@@ -246,7 +246,6 @@ export function requestIdNear(key: Buffer): Buffer {
   return Buffer.concat([prefix, Buffer.from(digits)]);
 }
 
-/** An older server refuses a field that it does not know, so one that is not needed is left out. */
 export function toScope(given: Data | undefined, idempotencyKey?: Data): { scope?: Buffer } {
   if (given === undefined) return {};
   if (idempotencyKey === undefined) throw new Invalid("a scope needs an idempotencyKey");

@@ -1,6 +1,5 @@
 // Waiting in the server's line for a lock.
 import { Refused } from "./errors";
-import { asFailure, Code } from "./link";
 import { Attempts, type Session } from "./session";
 import { toBytes, toInt64, type Data } from "./values";
 import { KEY_VALUE, promised, type LeaseResponse } from "./wire";
@@ -9,7 +8,6 @@ const ROUND_MS = 10_000; // the next call finds out whether the server still ser
 
 /** It has a lease of its own, whose end takes it out of the line. */
 export class Waiter {
-  mayBeInLine = false;
   private readonly request: { lease: string; key: Buffer; value: Buffer };
 
   constructor(
@@ -19,11 +17,10 @@ export class Waiter {
     this.request = { lease: toInt64(lease), key, value: toBytes(value) };
   }
 
-  /** The token, or 0 at the deadline. Undefined: the server or the cluster is too old. */
-  async standInLine(deadline: number): Promise<bigint | undefined> {
+  /** The token, or 0 at the deadline. */
+  async standInLine(deadline: number): Promise<bigint> {
     for (;;) {
       const answer = await this.round(Math.min(deadline - performance.now(), ROUND_MS));
-      if (!answer) return undefined;
       if (answer.result === "NOT_FOUND") {
         throw new Refused("the lease has ended, or never existed", "ended");
       }
@@ -32,30 +29,15 @@ export class Waiter {
     }
   }
 
-  private round(leftMs: number): Promise<LeaseResponse | undefined> {
+  private round(leftMs: number): Promise<LeaseResponse> {
     const keepPlace = leftMs > 0;
     const waitMs = keepPlace ? Math.ceil(leftMs) : 0;
     const attempts = new Attempts(this.session.timeoutMs + waitMs, this.signal, this.session.pace);
     attempts.waitMs = waitMs;
-    let unanswered = 0;
-    return attempts.abortable(this.session.atHome(attempts, async (link, race) => {
+    return attempts.abortable(this.session.atHome(attempts, (link, race) => {
       const request = { ...this.request, waitMs: attempts.waitMs, keepPlace };
       attempts.waitMs = 0; // the other attempts must fit into the time that is left
-      unanswered++;
-      try {
-        const answer = await link.call(KEY_VALUE.Lock, request, attempts.limitMs(), race);
-        this.mayBeInLine = true;
-        return answer;
-      } catch (error) {
-        const failure = asFailure(error);
-        unanswered--;
-        if (failure.code === Code.UNIMPLEMENTED) {
-          this.mayBeInLine ||= unanswered > 0;
-          return undefined;
-        }
-        this.mayBeInLine ||= failure.inDoubt;
-        throw failure;
-      }
+      return link.call(KEY_VALUE.Lock, request, attempts.limitMs(), race);
     }));
   }
 }

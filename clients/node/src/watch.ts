@@ -9,8 +9,8 @@ import {
 import { KEY_VALUE, type WatchRequest, type WatchResponse } from "./wire";
 
 // Pings are answered by a proxy, or by a server that is cut off, so a silent stream is given up. An
-// idle one hears of its progress every 10 s at least, or 16 s in an upgrade from 0.1.0. A long
-// catch-up is silent too, so the time doubles until there is progress.
+// idle one hears of its progress every 10 s at least. A long catch-up is silent too, so the time
+// doubles until there is progress.
 const SILENCE_MS = 18_000;
 
 export interface WatchOptions {

@@ -6,7 +6,7 @@ import {
   checkCount, checkOptions, isBytes, isInterval, toBytes, toIdempotencyKey, toInt128, toInt64,
   toRequestId, toScope, toSpan, toTtlMs, toVersion, type Data, type Written,
 } from "./values";
-import type { Guard, Operation, Outcome, PipeCall, WriteResponse } from "./wire";
+import type { Guard, Operation, Outcome, WriteResponse } from "./wire";
 
 export interface GuardStep { readonly guard: Guard & { key: Buffer } }
 export interface OperationStep { readonly operation: Operation & { key: Buffer } }
@@ -109,7 +109,6 @@ function toTtl(name: string, given: IArguments, options?: TtlOptions): TtlOption
   checkCount(name, given, isNamed ? 3 : 2, LIFETIME);
   if (!isNamed) return {};
   checkOptions(options, "ttlMs");
-  // An older server refuses a field that it does not know, even if that is 0.
   return options.ttlMs === undefined ? {} : { ttlMs: toTtlMs(options.ttlMs) };
 }
 
@@ -142,7 +141,7 @@ export function add(key: Data, delta: bigint | number, options: AddOptions = {})
   // A bound that is named but undefined, such as a missing limit, must not mean "no limit".
   const [minimum, maximum] = (["minimum", "maximum"] as const)
     .map((name) => (name in options ? toBound(options[name] as bigint) : null));
-  const action = { // an older server refuses a field that it does not know, even if that is false
+  const action = {
     ...wide ? { wideDelta: toInt128(delta) } : { delta: toInt64(delta, WIDE) },
     minimum, maximum, escrow,
     ...(journal || note !== undefined) && { journal: true, note: toBytes(note ?? "") },
@@ -238,17 +237,6 @@ export function isGuard(step: unknown): step is GuardStep {
 
 function isOperation(step: unknown): step is OperationStep {
   return isBytes((step as Partial<OperationStep> | undefined)?.operation?.key);
-}
-
-/** The cluster version that has all of the write's fields, or 0 if every release has them. */
-export function versionNeeded(write: NonNullable<PipeCall["write"]>): number {
-  if (write.operations?.some((each) => each.ttlMs)) return 10;
-  if (write.operations?.some((each) => each.mayDamageLedgers)) return 9;
-  if (write.scope || write.operations?.some(({ add }) => add?.giveBackIfExists)) return 8;
-  const hasLedgerAdd = write.operations?.some(
-    ({ add }) => add?.wideDelta || add?.journal || add?.mustExist);
-  if (hasLedgerAdd || write.fingerprint || write.sameSteps || write.holdEnds?.length) return 7;
-  return write.idempotencyKey ? 6 : 0;
 }
 
 /** The key at which the write's outcome is kept. The API names none for one that ends holds. */

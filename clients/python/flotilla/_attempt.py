@@ -143,7 +143,7 @@ class Attempt:
     async def _connect(self, key: bytes) -> Carrier:
         address = self._session.address()
         try:
-            return await open_carrier(self._session, key, self._begin, self._attempts)
+            return await open_carrier(self._session, key, self._attempts)
         except Failure as error:
             failure = self._judge(error, address)
             if not failure.is_final and not self.error:

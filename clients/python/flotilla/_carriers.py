@@ -1,10 +1,7 @@
 """Carries the steps of one attempt of a transaction to its server.
 
 They travel on the pipe, if its server has said that it takes them. No attempt waits for that word,
-so the first ones on a connection use streams, as do all with a server before release 0.7.0.
-
-As with writes, a server meets a client's first idempotency key outside the pipe. Refusing it there
-leaves no doubt, whereas the end of a pipe says nothing about a commit in it."""
+so the first ones on a connection use streams."""
 
 import math
 import time
@@ -36,17 +33,16 @@ class Carrier(Protocol):
         """Rolls back what is not committed, without waiting. An exchange under way fails."""
 
 
-async def open_carrier(session: Session, key: bytes, begin: kv.Begin,
-                       attempts: Attempts) -> Carrier:
+async def open_carrier(session: Session, key: bytes, attempts: Attempts) -> Carrier:
     """To the leader of the key, if a pipe to that is open, or else to the session's own server."""
-    local, may_pipe = session.here(), session.has_begun_under_key or not begin.idempotency_key
+    local = session.here()
     route = local.leaders.route_for(key, local.servers[0].address)
-    if may_pipe and route and route.pipe and route.pipe.takes_transactions:
+    if route and route.pipe and route.pipe.takes_transactions:
         return OnPipe(session, route.pipe, attempts, route)
     server = await session.home(attempts)
     link = await session.link_to(server, attempts.share_s())
     pipe = server.joiner.pipe_for(link)
-    if may_pipe and pipe and not pipe.broken and pipe.takes_transactions:
+    if pipe and not pipe.broken and pipe.takes_transactions:
         return OnPipe(session, pipe, attempts, None)
     return OnStream(session, link, attempts)
 
@@ -108,23 +104,17 @@ class OnStream:
         self.address = link.address
         self._session, self._attempts = session, attempts
         self._stream = Stream(link, KEY_VALUE + "Transact", headers=HEADERS)
-        self._locks = False  # so a step may wait until the deadline
-        self._gets_heartbeats = False  # during such a wait; servers before 0.4.0 send none
 
     async def exchange(self, steps: list[kv.TransactRequest]) -> kv.TransactResponse:
         for step in steps:
-            self._locks |= step.for_update
             self._stream.send(check_size(step.SerializeToString()))
             try:
                 answer = await self._receive(step)
             except Failure as failure:
                 failure.in_doubt = step is steps[-1]
                 raise
-            if answer.outcome.state == kv.Outcome.INVALID and not answer.outcome.ended:
-                answer.outcome.text += advice_for_older_servers(step)
             if answer.outcome.state != kv.Outcome.OPEN:
                 break
-            self._session.has_begun_under_key |= bool(step.begin.idempotency_key)
         return answer
 
     def pass_over(self, failure: Failure | None) -> None:
@@ -137,24 +127,8 @@ class OnStream:
         deadline = time.monotonic() + self._attempts.left_s() + GRACE_S
         silence_s = self._attempts.share_s() + (GRACE_S if step.HasField("begin") else OVERDUE_S)
         silence_s += step.ByteSize() / UPLOAD_BYTES_PER_S
-        if self._locks and not self._gets_heartbeats:
-            silence_s = math.inf
         while True:
             message = await self._stream.receive(min(silence_s, deadline - time.monotonic()))
             answer: kv.TransactResponse = kv.TransactResponse.FromString(message)
             if not answer.heartbeat:
-                self._gets_heartbeats = answer.sends_heartbeats
                 return answer
-
-
-def advice_for_older_servers(step: kv.TransactRequest) -> str:
-    """They refuse a field that they do not know by its number."""
-    if step.lease:
-        return (". A lease inside a transaction needs servers after release 0.2.0; with older "
-                "ones, use write(lease=...)")
-    for is_given, option in ((step.snapshot, "snapshot=True"), (step.lock, "lock=True"),
-                             (step.begin.scope, "scope=")):
-        if is_given:
-            return (f". In a transaction, {option} needs servers of release 0.7.0 or later; with "
-                    "older ones, leave it out")
-    return ""

@@ -8,7 +8,6 @@ import random
 import re
 import sys
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterable
-from typing import Any
 
 from . import _bulk as bulk
 from . import _errands as errands
@@ -53,12 +52,6 @@ def to_client_name(name: str | None) -> str:
     if not isinstance(name, (str, type(None))):
         raise TypeError(f"expected the client's name as str, not {type(name).__name__}")
     return re.sub(r'[^ -~]|["\\]|^ | \Z', "?", (name or program_name())[:64])
-
-
-def given_keywords(same_steps: bool, **others: Data | None) -> dict[str, Any]:
-    """Leaves out the defaults, because a subclass's `write` may be older than these keywords."""
-    given: dict[str, Any] = {name: value for name, value in others.items() if value is not None}
-    return given if same_steps is False else {**given, "same_steps": same_steps}
 
 
 class AsyncClient:
@@ -233,8 +226,7 @@ class AsyncClient:
                 operation.may_damage_ledgers = True
         if lease is not None:
             return await leases.write(self._session, to_int64(lease), request, timeout)
-        if leases.is_lone_put_with_ttl(request):
-            return await leases.put_with_ttl(self._session, request, timeout)
+        leases.set_fallback_lease(request)
         reply = await self._session.piped(kv.PipeCall(write=request),
                                           self._session.writing(timeout, request))
         return writes.written(request, reply.write)
@@ -249,9 +241,9 @@ class AsyncClient:
         step.may_damage_ledgers = to_flag(may_damage_ledgers)
         if ttl is not None and lease is not None:
             raise Invalid("give either a ttl or a lease")
-        given = given_keywords(same_steps, idempotency_key=idempotency_key, fingerprint=fingerprint,
-                               scope=scope)
-        return await self.write(step, request_id=request_id, lease=lease, timeout=timeout, **given)
+        return await self.write(step, request_id=request_id, lease=lease, timeout=timeout,
+                                idempotency_key=idempotency_key, fingerprint=fingerprint,
+                                same_steps=same_steps, scope=scope)
 
     async def delete(self, key: Data, *, request_id: Data | None = None,
                      idempotency_key: Data | None = None, fingerprint: Data | None = None,
@@ -260,9 +252,9 @@ class AsyncClient:
         """A write that removes one key."""
         step = writes.delete(key)
         step.may_damage_ledgers = to_flag(may_damage_ledgers)
-        given = given_keywords(same_steps, idempotency_key=idempotency_key, fingerprint=fingerprint,
-                               scope=scope)
-        return await self.write(step, request_id=request_id, timeout=timeout, **given)
+        return await self.write(step, request_id=request_id, timeout=timeout,
+                                idempotency_key=idempotency_key, fingerprint=fingerprint,
+                                same_steps=same_steps, scope=scope)
 
     async def put_bulk(self, rows: bulk.Pairs | AsyncIterable[bulk.Pair], *,
                        timeout: float | None = None) -> int:

@@ -95,8 +95,7 @@ class Unavailable(NotDone):
 class Conflict(NotDone, ExtendedError):
     """Other clients kept changing what a transaction read, or kept a lock, until time ran out.
 
-    Of a transaction, `key` is the one that was written, or whose lock it did not get. Before
-    cluster version 10, a scan's conflict names the start of its page."""
+    Of a transaction, `key` is the one that was written, or whose lock it did not get."""
 
     key: Later[bytes | None] = Later()
 

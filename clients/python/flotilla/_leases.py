@@ -9,14 +9,13 @@ import time
 import warnings
 from collections.abc import Callable
 
-from ._errors import Compacted, Conflict, Denied, Error, Invalid, Refused, Unavailable, quoted
+from ._errors import Compacted, Conflict, Error, Invalid, Refused, Unavailable, quoted
 from ._session import Attempts, Session
 from ._threads import cancel
-from ._timeout import Timeout
 from ._values import Written, to_seconds, to_wait
-from ._waiter import Waiter
-from ._watch import AsyncWatch, HolderWatch
-from ._writes import if_absent, if_version, put, to_ttl_ms, write_request, written
+from ._waiter import stand_in_line
+from ._watch import HolderWatch
+from ._writes import if_version, to_ttl_ms, written
 from .v1 import kv_pb2 as kv
 
 log = logging.getLogger("flotilla")
@@ -47,56 +46,15 @@ async def write(session: Session, lease: int, request: kv.WriteRequest,
     return written(request, answer.write)
 
 
-def is_lone_put_with_ttl(request: kv.WriteRequest) -> bool:
-    return (len(request.operations) == 1 and request.operations[0].ttl_ms > 0
-            and request.operations[0].HasField("put")
-            and not (request.guards or request.hold_ends or request.idempotency_key))
-
-
-async def put_with_ttl(session: Session, request: kv.WriteRequest,
-                       timeout: float | None) -> Written:
-    """Before cluster version 10, the key gets a lease of its own. A repeat must be the same write,
-    so the id of that lease follows from the request."""
-    operation, attempts = request.operations[0], session.writing(timeout, request)
-    ttl_ms = operation.ttl_ms
-    digest = hashlib.sha256(repr((request.request_id, operation.key, ttl_ms)).encode())
-    request.fallback_lease = lease = int.from_bytes(digest.digest()[:8]) >> 1 | 1
-    with contextlib.suppress(Invalid):  # if the put itself is at fault, that is said again below
-        return written(request, (await session.piped(kv.PipeCall(write=request), attempts)).write)
-    request.fallback_lease = operation.ttl_ms = 0
-    return await write_with_own_lease(session, lease, ttl_ms, request,
-                                      session.reading(attempts.left_s()))
-
-
-async def write_with_own_lease(session: Session, lease: int, ttl_ms: int, request: kv.WriteRequest,
-                               attempts: Attempts) -> Written:
-    grant = await call(session, "GrantLease", kv.LeaseRequest(id=lease, ttl_ms=ttl_ms), attempts)
-    if grant.result == kv.LeaseResponse.EXISTS and not await has_keys(session, lease, attempts):
-        await call(session, "RenewLease", kv.LeaseRequest(id=lease), attempts)
-    try:
-        done = await write(session, lease, request, attempts.left_s())
-    except (Refused, Denied, Invalid):
-        await revoke_if_empty(session, lease, attempts)
-        raise
-    if done.replayed:
-        await revoke_if_empty(session, lease, attempts)
-    return done
-
-
-async def has_keys(session: Session, lease: int, attempts: Attempts) -> bool | None:
-    """None: the user may not see them."""
-    try:
-        answer = await call(session, "GetLease", kv.LeaseRequest(id=lease, with_keys=True),
-                            attempts)
-    except Denied:
-        return None
-    return bool(answer.keys)
-
-
-async def revoke_if_empty(session: Session, lease: int, attempts: Attempts) -> None:
-    with contextlib.suppress(Error):  # the put has its outcome, and the lease expires anyway
-        if await has_keys(session, lease, attempts) is False:
-            await call(session, "RevokeLease", kv.LeaseRequest(id=lease), attempts)
+def set_fallback_lease(request: kv.WriteRequest) -> None:
+    """Of a lone put with a ttl. The request's record includes it, so a repeat must have the same,
+    also one of a put that an earlier release has sent."""
+    if len(request.operations) != 1 or request.guards or request.hold_ends:
+        return
+    operation = request.operations[0]
+    if operation.ttl_ms and operation.HasField("put") and not request.idempotency_key:
+        named = repr((request.request_id, operation.key, operation.ttl_ms)).encode()
+        request.fallback_lease = int.from_bytes(hashlib.sha256(named).digest()[:8]) >> 1 | 1
 
 
 def never() -> bool:
@@ -248,52 +206,17 @@ class AsyncLock:
             await lease.__aexit__()
 
     async def _acquire(self, lease: AsyncLease, deadline: float) -> int:
-        waiter = Waiter(self._session, lease.id, self._key, self._value)
-        token = await waiter.stand_in_line(deadline)
-        if token is None and waiter.may_be_in_line:
-            await lease.revoke()
-            raise Refused("the lease has ended, so that it holds up no other waiter", "ended")
-        if token is None:
-            token = await self._race(lease, deadline)
+        request = kv.LockRequest(lease=lease.id, key=self._key, value=self._value)
+        token = await stand_in_line(self._session, request, deadline)
         if not token:
             raise Conflict(f"{quoted(self._key)} is still locked after {self._wait} s")
         if not lease.alive:  # the answer may have been a late replay
             await lease.renew()
         return token
 
-    async def _race(self, lease: AsyncLease, deadline: float) -> int:
-        """Where there is no line, all waiters try for the key whenever it is deleted."""
-        while not (token := await self._try(lease)) and time.monotonic() < deadline:
-            with contextlib.suppress(TimeoutError, Compacted):
-                async with Timeout(min(deadline - time.monotonic(), self._ttl)):
-                    await self._await_release()
-        return token
-
-    async def _try(self, lease: AsyncLease) -> int:
-        steps = if_absent(self._key), put(self._key, self._value)
-        request = kv.LeaseRequest(id=lease.id, write=write_request(steps, None))
-        try:
-            # A put that stays in doubt ends with the lease, so it counts as not done.
-            answer = await ask(self._session, "WriteWithLease", request,
-                               self._session.reading(None))
-            return written(request.write, answer.write).version
-        except Refused as refused:
-            if refused.reason != "guard":
-                raise
-            return 0
-
     async def _holder(self) -> kv.GetResponse:
         call = kv.PipeCall(get=kv.GetRequest(key=self._key, mode=kv.READ_MODE_SNAPSHOT))
         return (await self._session.piped(call, self._session.reading(None))).get
-
-    async def _await_release(self) -> None:
-        holder = await self._holder()
-        if not holder.found:
-            return
-        async with self._watch(holder.as_of) as events:
-            async for event in events:
-                if event.deleted:
-                    return
 
     async def _await_loss(self) -> None:
         """Without its watch, a holder cannot tell whether it still has the key."""
@@ -301,13 +224,13 @@ class AsyncLock:
         try:
             while holder.version == self.token:
                 with contextlib.suppress(Compacted):  # as after a switch to a standby
-                    async with self._watch(holder.as_of, HolderWatch) as events:
+                    async with self._watch(holder.as_of) as events:
                         await anext(events)
                         return
                 holder = await self._holder()
         except Error as error:
             log.warning("the lock %s counts as lost: %s", quoted(self._key), error)
 
-    def _watch(self, after: int, kind: type[AsyncWatch] = AsyncWatch) -> AsyncWatch:
+    def _watch(self, after: int) -> HolderWatch:
         interval = kv.Interval(start=self._key, end=self._key + b"\0")
-        return kind(self._session, kv.WatchRequest(intervals=[interval], after=after))
+        return HolderWatch(self._session, kv.WatchRequest(intervals=[interval], after=after))

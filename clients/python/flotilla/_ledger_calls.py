@@ -14,10 +14,7 @@ from .v1 import ledger_pb2 as pb
 
 SERVICE = "/flotilla.v1.Ledger/"
 BATCH_CALLS_MAX = 2  # at a time, so that the server has work while an answer travels and is read
-WITH_UNKNOWN = pb.TransferBatchRequest(with_unknown=True).SerializeToString()  # 0.6.0 refuses it
-UPGRADE = "; ledgers need a later release than 0.4.0, so upgrade the cluster"
-LATER_METHODS = "ListChanges", "ListTransfers", "TrialBalance"
-UPGRADE_FOR_LATER = "; this call needs a later release than 0.5.0, so upgrade the cluster"
+WITH_UNKNOWN = pb.TransferBatchRequest(with_unknown=True).SerializeToString()
 
 
 class Damage(Failure):
@@ -31,28 +28,13 @@ class Damage(Failure):
         return Damaged(str(self))
 
 
-async def call(session: Session, method: str, request: bytes, attempts: Attempts,
-               fallback: bytes | None = None) -> bytes:
-    """A server that finds the request invalid gets the `fallback`."""
-
-    async def send(server: Server, link: Link) -> bytes:
+async def call(session: Session, method: str, request: bytes, attempts: Attempts) -> bytes:
+    async def attempt(server: Server, link: Link) -> bytes:
         try:
             return await server.joiner.call(link, SERVICE + method, request, attempts.limit_s())
         except Failure as failure:
-            if (fallback is None or failure.code is not Code.INVALID_ARGUMENT
-                    or isinstance(failure.not_done(), Standby)):
-                raise
-        return await server.joiner.call(link, SERVICE + method, fallback, attempts.limit_s())
-
-    async def attempt(server: Server, link: Link) -> bytes:
-        try:
-            return await send(server, link)
-        except Failure as failure:
             if failure.code is Code.FAILED_PRECONDITION:
                 raise Damage(str(failure)) from None
-            if failure.code is Code.UNIMPLEMENTED:
-                advice = UPGRADE_FOR_LATER if method in LATER_METHODS else UPGRADE
-                raise Failure(failure.code, f"{failure}{advice}") from None
             # Its reason may be that of a later step, and say nothing about an earlier one.
             failure.in_doubt = not failure.is_final
             raise
@@ -65,24 +47,22 @@ def why(error: Error) -> object:
     return error.__context__ if isinstance(error, Unknown) else error
 
 
-async def write(session: Session, method: str, request: bytes, attempts: Attempts,
-                fallback: bytes | None = None) -> bytes:
+async def write(session: Session, method: str, request: bytes, attempts: Attempts) -> bytes:
     try:
-        return await call(session, method, request, attempts, fallback)
+        return await call(session, method, request, attempts)
     except Unknown as error:
         raise Unknown(f"{UNKNOWN}{why(error)}") from None
 
 
 async def change(session: Session, method: str, request: Any, attempts: Attempts,
                  change_id: str | None = None) -> bytes:
-    """A write under a change id. Before cluster version 9, it does without a random one."""
-    fallback = None
+    """A write under a change id. By default that is random."""
     if change_id is None:
-        fallback, change_id = request.SerializeToString(), secrets.token_hex(16)
+        change_id = secrets.token_hex(16)
     if not to_text(change_id, "a change id"):
         raise Invalid("the change id is empty; give one, or leave it out")
     request.change_id = change_id
-    return await write(session, method, request.SerializeToString(), attempts, fallback)
+    return await write(session, method, request.SerializeToString(), attempts)
 
 
 async def batch(session: Session, requests: list[tuple[bytes, list[str]]],
@@ -96,8 +76,7 @@ async def batch(session: Session, requests: list[tuple[bytes, list[str]]],
         for index, (request, ids) in waiting:
             try:
                 attempts = session.writing(timeout)
-                answer = await call(session, "TransferBatch", request + WITH_UNKNOWN, attempts,
-                                    fallback=request)
+                answer = await call(session, "TransferBatch", request + WITH_UNKNOWN, attempts)
                 answered[index] = outcomes_of(ids, pb.TransferBatchResponse.FromString(answer),
                                               attempts.in_doubt)
             except Error as error:

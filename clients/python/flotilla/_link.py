@@ -56,12 +56,6 @@ def check_size(message: bytes) -> bytes:
     return message
 
 
-def reason_of_released_text(text: str) -> str:
-    """Releases up to 0.2.0 send no reason. Nothing else may read a server's text."""
-    unchanged = "this attempt changed nothing" in text or "nothing was changed" in text
-    return "NOT_WRITTEN" if unchanged else "OTHER"
-
-
 class Tls(NamedTuple):
     context: ssl.SSLContext
     revocations: Revocations
@@ -87,7 +81,6 @@ class Link:
                  client_name: str = "") -> None:
         self.address, self.token, self._client_name = address, token, client_name
         self.rejected = False
-        self.cluster_version = 0  # its server has answered a write that needs this one
         self.opened_at = time.monotonic()
         self.on_retired: Callable[[], None] | None = None
         self.connection = Connection(self.leave)
@@ -260,7 +253,7 @@ class Stream:
             return link.failure(Code.UNAVAILABLE, "the server has ended the stream")
         text = urllib.parse.unquote(trailers.get("grpc-message", "")) or code.name
         link.rejected |= code is Code.UNAUTHENTICATED
-        reason = trailers.get("flotilla-reason") or reason_of_released_text(text)
+        reason = trailers.get("flotilla-reason", "")
         pause_us = trailers.get("flotilla-retry-after-us", "")
         return Failure(code, f"{link.address}: {text}", reason != "NOT_WRITTEN",
                        float(pause_us) / 1e6 if pause_us.isdecimal() else 0, reason)

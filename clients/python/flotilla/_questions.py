@@ -49,8 +49,8 @@ async def split_keys(session: Session, span: tuple[bytes, bytes], parts: int,
 
 async def range_bounds(session: Session, least: bytes, greatest: bytes,
                        timeout: float | None) -> list[bytes]:
-    """The keys behind `least` and up to `greatest` at which ranges begin, as a hint. An older
-    cluster tells none, nor does a user get any who may not scan there."""
+    """The keys behind `least` and up to `greatest` at which ranges begin, as a hint. A user who
+    may not scan there gets none."""
     bounds: list[bytes] = []
     while least < greatest and len(bounds) < BOUNDS_MAX:
         request = kv.SplitKeysRequest(start=least, end=greatest + b"\0", parts=PARTS_MAX,

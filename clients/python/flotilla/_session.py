@@ -21,7 +21,6 @@ from ._spans import anchor_of, key_of
 from ._standby import Switches
 from ._threads import call_in, cancel
 from ._values import T, to_seconds
-from ._writes import cluster_version_for
 from .v1 import kv_pb2 as kv
 
 ATTEMPT_S = 4.0  # it doubles whenever an attempt runs out of time
@@ -170,8 +169,6 @@ class Session:
         self._locals: dict[asyncio.AbstractEventLoop, Local] = {}
         SESSIONS.add(self)
         weakref.finalize(self, end_all, self._locals).atexit = False
-        self._cluster_version = 0  # a write that needs it was taken, so all nodes know its fields
-        self.has_begun_under_key = False  # a server has taken a transaction's idempotency key
         self.pace = Pace()
         self.closed = False
 
@@ -345,16 +342,10 @@ class Session:
         raise Unavailable("the call was not sent: its time ran out behind other calls")
 
     async def piped(self, call: kv.PipeCall, attempts: Attempts) -> kv.PipeReply:
-        local, needed = self.here(), cluster_version_for(call.write)
+        local = self.here()
         attempts.is_piped = True
 
         async def ask(server: Server, link: Link) -> kv.PipeReply:
-            if needed > link.cluster_version:  # an older server would end the pipe of all calls
-                answer = await link.call(KEY_VALUE + "Write", call.write.SerializeToString(),
-                                         attempts.limit_s())
-                link.cluster_version = max(link.cluster_version, needed)
-                self._cluster_version = max(self._cluster_version, needed)
-                return kv.PipeReply(write=kv.WriteResponse.FromString(answer))
             pipe = server.pipe(link)
             reply = await pipe.call(call, attempts.limit_s())
             local.leaders.heard_at_home(pipe, reply)
@@ -363,8 +354,6 @@ class Session:
         if not local.line.try_enter(False):
             await self._wait_in_line(local.line, attempts)
         try:
-            if needed > self._cluster_version:
-                return await self._ask_home(attempts, ask)
             return await self._ask_leader(local, call, attempts,
                                           lambda: self._ask_home(attempts, ask))
         except Failure as failure:

@@ -15,8 +15,8 @@ from ._values import Event, to_wait
 from .v1 import kv_pb2 as kv
 
 # Pings are answered by a proxy, or by a server that is cut off, so a silent stream is given up. An
-# idle one hears of its progress every 10 s at least, or 16 s in an upgrade from 0.1.0. A long
-# catch-up is silent too, so the time doubles until there is progress.
+# idle one hears of its progress every 10 s at least. A long catch-up is silent too, so the time
+# doubles until there is progress.
 SILENCE_S = 18
 
 

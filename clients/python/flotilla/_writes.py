@@ -156,24 +156,6 @@ def write_request(steps: Iterable[Step], request_id: Data | None,
     return request
 
 
-def cluster_version_for(write: kv.WriteRequest) -> int:
-    """The first whose servers know all its fields, or 0 if every server does."""
-    if any(operation.ttl_ms for operation in write.operations):
-        return 10
-    if any(operation.may_damage_ledgers for operation in write.operations):
-        return 9
-    if write.scope or any(operation.add.give_back_if_exists for operation in write.operations):
-        return 8
-    if write.fingerprint or write.same_steps or write.hold_ends:
-        return 7
-    for operation in write.operations:
-        action = operation.WhichOneof("action")
-        if action in ("max", "min") or (action == "add" and (
-                operation.add.wide_delta or operation.add.journal or operation.add.must_exist)):
-            return 7
-    return 6 if write.idempotency_key else 0
-
-
 def reason_of(refusal: int) -> str:
     known = kv.DESCRIPTOR.enum_types_by_name["Refusal"].values_by_number.get(refusal)
     return str(known.name).removeprefix("REFUSAL_").lower() if known else "other"

@@ -13,9 +13,9 @@ const giveUp = () => { throw new RangeError("no money"); };
 let tests = 0;
 
 /** The two keys lie in different ranges, and have no values. */
-function withKeys(name, body, address = undefined) {
+function withKeys(name, body) {
   test(name, async () => {
-    const db = new Client(address, { timeoutMs: 60_000 });
+    const db = new Client(undefined, { timeoutMs: 60_000 });
     const [key, payee] = [`a/${++tests}/`, `z/${tests}/`];
     const numbers = async () => (await db.getMany([key, payee])).map((row) => row?.number);
     await body({ db, key, payee, numbers }).finally(() => db.close());
@@ -279,15 +279,3 @@ withKeys("bad arguments change nothing", async ({ db, key, numbers }) => {
   await assert.rejects(db.write([], { holdEnds: [{ hold: 1n, keep: 1 }] }), TypeError);
   assert.deepEqual(await numbers(), [undefined, undefined]);
 });
-
-withKeys("an older server fails only the calls that are too new", async ({ db, key, numbers }) => {
-  const plain = () => db.write([add(key, 1, { journal: false, wide: false, mustExist: false })]);
-  await db.write([add(key, 1)], { idempotencyKey: key, sameSteps: false });
-  for (const [steps, options] of [
-    [[add(key, 1, { note: "too-new" })]],
-    [[add(key, 1)], { idempotencyKey: key, fingerprint: "too-new" }],
-  ]) {
-    await Promise.all([plain(), assert.rejects(db.write(steps, options), Invalid)]);
-  }
-  assert.deepEqual(await numbers(), [3n, undefined]);
-}, process.env.OLDER_ADDRESS);

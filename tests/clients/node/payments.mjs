@@ -5,16 +5,16 @@ import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 
 import {
-  add, Client, Conflict, ifExists, insert, Invalid, put, Unknown,
+  add, Client, ifExists, insert, Invalid, put, Unknown,
 } from "../../../clients/node/dist/index.js";
 import { Attempt } from "../../../clients/node/dist/transaction.js";
 
 let tests = 0;
 
 /** The payer's key begins with 100, and the payee's with 0. */
-function withAccounts(name, body, address = undefined) {
+function withAccounts(name, body) {
   test(name, async () => {
-    const db = new Client(address, { timeoutMs: 60_000 });
+    const db = new Client(undefined, { timeoutMs: 60_000 });
     const key = `node/${tests++}`;
     const payee = `${key}/payee`;
     const balances = async () => (await db.getMany([key, payee])).map((row) => Number(row.text));
@@ -179,13 +179,3 @@ withAccounts("bad arguments change nothing", async ({ db, key, balances, pay }) 
   await assert.rejects(db.transact(async (txn) => [await pay(txn)], { idempotencyKey }), TypeError);
   assert.deepEqual(await balances(), [100, 0]);
 });
-
-withAccounts("an older server refuses a key, and has locks", async ({ db, key, balances }) => {
-  const options = { idempotencyKey: "too-new" };
-  await assert.rejects(db.write([add(key, 1)], options), Invalid);
-  await assert.rejects(db.transact((txn) => txn.add(key, 1), options), Invalid);
-  assert.deepEqual(await balances(), [100, 0]);
-  await assert.rejects(db.lock(key, assert.fail, { waitMs: 50 }), Conflict);
-  const [held] = await Promise.all([db.lock(key, (lock) => lock.held), db.delete(key)]);
-  assert.equal(held, true);
-}, process.env.OLDER_ADDRESS);

@@ -372,20 +372,4 @@ describe("stand-ins", { concurrency: true, timeout: 120_000 }, () => {
     await errorAfter(["CONFLICT", "ABORTED", "ABORTED"], (each) => each instanceof Unavailable);
     await errorAfter(["DEADLINE"], (each) => each.message.startsWith("no; timeoutMs"));
   });
-
-  test("an older server's refusal names the release", async (t) => {
-    const db = clientOf(t, await serve(t, {
-      Transact: (stream) => stream.on("data", ({ begin }) => {
-        stream.write({ outcome: { state: begin?.scope.length === 0 ? "OPEN" : "INVALID" } });
-      }),
-    }));
-    for (const [feature, ...call] of [
-      ["a snapshot read", (txn) => txn.get("k", { snapshot: true })],
-      ["a locked scan", (txn) => txn.scan("k", { lock: true }).toArray()],
-      ["scope", putOne, { idempotencyKey: "k", scope: "k" }],
-    ]) {
-      await assert.rejects(db.transact(...call),
-        { name: "Invalid", message: new RegExp(`${feature} needs servers of release 0.7.0`) });
-    }
-  });
 });

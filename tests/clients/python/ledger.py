@@ -10,7 +10,6 @@ import unittest.mock
 import flotilla
 from flotilla import add, insert, put, tuples
 from flotilla._attempt import Attempt
-from flotilla._pipe import Pipe
 from payments import Case
 
 WIDE = 10**30 + 1
@@ -63,16 +62,6 @@ class Journals(Case):
                 return ((await db.statement(self.key)).entries[0].note,
                         (await db.balance(self.key)).sum, (await db.look_up(self.key)).done)
         self.assertEqual(asyncio.run(main()), (b"n", 101, True))
-
-    def test_a_server_meets_a_new_field_outside_the_pipe_first(self):
-        """An older one would end the pipe, and so leave other calls in doubt."""
-        for options in {"journal": True}, {"wide": True}, {"must_exist": True}:
-            with (flotilla.Client() as db, unittest.mock.patch.object(
-                    Pipe, "call", autospec=True, side_effect=Pipe.call) as piped):
-                db.put(self.key, "0", idempotency_key=f"{self.key}{options}")
-                for count in 0, 1:
-                    db.write(add(self.key, 1, **options))
-                    self.assertEqual(piped.call_count, count)
 
 
 class Reads(Case):

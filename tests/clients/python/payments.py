@@ -3,7 +3,6 @@
 import concurrent.futures
 import os
 import subprocess
-import threading
 import unittest
 import unittest.mock
 import uuid
@@ -200,27 +199,6 @@ class Keys(Case):
                           read_only=True)
         self.assertRaises(TypeError, db.transact, lambda txn: [self.pay(txn)], idempotency_key=key)
         self.assertEqual(self.balances(), [100, 0])
-
-
-class OlderServer(Case):
-    def setUp(self):
-        super().setUp()
-        self.older = self.enterContext(flotilla.Client(os.environ["OLDER_ADDRESS"], timeout=60))
-
-    def test_a_key_is_refused_and_not_dropped(self):
-        self.older.get(self.key)
-        self.assertRaises(flotilla.Invalid, self.older.write, add(self.key, 1),
-                          idempotency_key="too-new")
-        self.assertRaises(flotilla.Invalid, self.older.transact, lambda txn: txn.add(self.key, 1),
-                          idempotency_key="too-new")
-        self.assertEqual(self.balances(), [100, 0])
-
-    def test_a_lock_is_taken_without_the_line(self):
-        threading.Timer(0.2, self.db.delete, [self.key]).start()
-        with self.older.lock(self.key) as lock:
-            self.db.write(lock.guard, add(self.payee, 1))
-            with self.assertRaises(flotilla.Conflict), self.older.lock(self.key, wait=0.05):
-                pass
 
 
 if __name__ == "__main__":

@@ -18,7 +18,7 @@ import sys
 import unittest
 
 import grpc
-from google.protobuf import empty_pb2, text_format, unknown_fields
+from google.protobuf import text_format
 
 import cluster
 from go_programs import ROOT, go_program
@@ -84,9 +84,6 @@ LATER_CALLS = {
     "flagged_batch": ("TransferBatch", f"transfers {{ {FLAGGED} }} with_unknown: true"),
 }
 CALLS = {**PLAIN_CALLS, **LATER_CALLS}
-# The number of the last field in 0.5.0, of the requests' messages that have gained fields.
-OLD_FIELDS = {"AccountStatementRequest": 8, "ListAccountsRequest": 4, "ListPendingRequest": 4,
-              "TransferBatchRequest": 2, "NewTransfer": 9, "Leg": 4, "UpdateAccountRequest": 8}
 # Of the types that travel both ways.
 ONLY_IN_ANSWERS = {"Leg.currency", "Leg.reversed", "TransferKind.VOID", "TransferKind.EXPIRY",
                    "TransferKind.OPENING"}
@@ -176,16 +173,6 @@ def parts_in(request):
                 yield from parts_in(value)
 
 
-def has_later_field(message_type, encoded):
-    """A server of 0.5.0 refuses such a field even if it holds zero, which parsing would hide."""
-    for part in unknown_fields.UnknownFieldSet(empty_pb2.Empty.FromString(encoded)):
-        inner = message_type.fields_by_number[part.field_number].message_type
-        if (part.field_number > OLD_FIELDS.get(message_type.name, part.field_number)
-                or is_ours(inner) and has_later_field(inner, part.data)):
-            return True
-    return False
-
-
 def usual_value(field, scene):
     chosen = {"result": scene[0], "TransferRecord.state": scene[1], "cursor": "", "posted": "10",
               "cause": pb.Decline.GUARD}
@@ -229,21 +216,18 @@ class Mock(grpc.GenericRpcHandler):
     """It gives `answer` to every call of the ledger. A client may repeat a slow call, so `requests`
     can also hold those of earlier ones."""
 
-    takes_change_ids = True
-    takes_later_fields = True
+    refuses_forcing = False
 
     def service(self, details):
         method = METHODS.get(details.method.removeprefix("/flotilla.v1.Ledger/"))
 
         def serve(encoded, context):
             request = getattr(pb, method.input_type.name).FromString(encoded)
-            if not self.takes_later_fields and has_later_field(method.input_type, encoded):
+            if self.refuses_forcing and any(each.forced for each in request.transfers):
                 context.abort(grpc.StatusCode.INVALID_ARGUMENT, "refused")
             if change_id := getattr(request, "change_id", ""):
                 request.change_id = re.sub("^[0-9a-f]{32}$", "random", change_id)
             self.requests.append((method.name, request))
-            if change_id and not self.takes_change_ids:
-                context.abort(grpc.StatusCode.INVALID_ARGUMENT, "refused")
             answer = copy.deepcopy(self.answer)
             if hasattr(answer, "cursor") and answer.cursor == getattr(request, "cursor", None):
                 answer.cursor = ""  # the second page is the last
@@ -315,24 +299,10 @@ class Client:
                     request.ClearField("limit")
             self.assertIn(expected, sent, call)
 
-    def test_only_a_random_change_id_is_dropped_for_an_older_cluster(self):
-        self.mock.takes_change_ids = False
-        self.addCleanup(setattr, self.mock, "takes_change_ids", True)
-        for call in "freeze", "void", "real_import":
-            self.assertIn("result=done", self.ask(call, SCENES[0]), call)
-        self.assertIn("result=invalid", self.ask("named_freeze", SCENES[0]).lower())
-
-    def test_an_older_server_takes_the_plain_calls_and_no_later_one(self):
-        self.mock.takes_later_fields = False
-        self.addCleanup(setattr, self.mock, "takes_later_fields", True)
-        for call in CALLS:
-            result = "invalid" if call in LATER_CALLS else "done"
-            self.assertIn(f"result={result}", self.ask(call, SCENES[0]).lower(), call)
-
     def test_a_batch_whose_later_request_is_refused_is_unknown(self):
         """The last of its 1,001 transfers is forced."""
-        self.mock.takes_later_fields = False
-        self.addCleanup(setattr, self.mock, "takes_later_fields", True)
+        self.mock.refuses_forcing = True
+        self.addCleanup(setattr, self.mock, "refuses_forcing", False)
         self.mock.answer = answer_of(pb.TransferBatchResponse.DESCRIPTOR, SCENES[0])
         self.assertIn("result=unknown", self.make("long_batch").lower())
 

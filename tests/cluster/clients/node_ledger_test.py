@@ -9,7 +9,7 @@ import unittest
 
 import cluster
 from dropper import Dropper
-from paying_test import TESTS, older_server
+from paying_test import TESTS
 
 
 class Ledger(unittest.TestCase):
@@ -21,8 +21,7 @@ class Ledger(unittest.TestCase):
 
     def test_calls(self):
         c = self.enterContext(cluster.Cluster(nodes=1, split_keys="m", secure=False))
-        self.passes("ledger.mjs", FLOTILLA_ROUTER=c.router_address,
-                    OLDER_ADDRESS=self.enterContext(older_server(c.router_address)))
+        self.passes("ledger.mjs", FLOTILLA_ROUTER=c.router_address)
 
     def test_accounts_and_transfers(self):
         c = self.enterContext(cluster.Cluster(nodes=1, ranges=1, secure=False))

@@ -331,7 +331,6 @@ def dead_address(case: unittest.TestCase) -> str:
 
 
 def mock_address(case: unittest.TestCase, **methods: Callable[[bytes, Any], bytes]) -> str:
-    """Without methods, it lacks the service as release 0.4.0 does."""
     handlers = {name: grpc.unary_unary_rpc_method_handler(each) for name, each in methods.items()}
     server = grpc.server(concurrent.futures.ThreadPoolExecutor(2),
                          [grpc.method_handlers_generic_handler("flotilla.v1.Ledger", handlers)])
@@ -349,10 +348,6 @@ class Unserved(Case):
         shop = self.ledger_at(dead_address(self))
         self.error(flotilla.Unavailable, shop.transfer, "one", CENT, timeout=0.2)
         self.error(flotilla.Unavailable, shop.batch, [NewTransfer("one", CENT)], timeout=0.2)
-
-    def test_an_old_server_needs_an_upgrade(self) -> None:
-        shop = self.ledger_at(mock_address(self))
-        self.assertIn("upgrade", str(self.error(flotilla.Invalid, shop.transfer, "one", CENT)))
 
     def test_a_batch_that_fails_halfway_is_never_said_to_have_changed_nothing(self) -> None:
         def deny_the_short_call(request: bytes, call: Any) -> bytes:

@@ -384,8 +384,8 @@ export class Ledger {
     try {
       for (const part of partsOf(toEach(transfers, toTransfer))) {
         const attempts = this.session.changing(options, SAME_IDS);
-        const { results } = await this.callOrFallBack(
-          LEDGER.TransferBatch, { transfers: part }, { withUnknown: true }, attempts);
+        const { results } = await this.call(
+          LEDGER.TransferBatch, { transfers: part, withUnknown: true }, attempts);
         outcomes.push(
           ...part.map((each, at) => outcomeOf(promised(results.at(at)), each, attempts.inDoubt)));
       }
@@ -439,31 +439,13 @@ export class Ledger {
     return doneOf(await this.call(LEDGER.Transfer, { transfer }, attempts), transfer);
   }
 
-  /** Under a change id. Before cluster version 9, it does without a random one. */
+  /** Under a change id. By default that is random. */
   private callOnce<Request, Answer>(
-    method: Method<Request, Answer>, fields: Request, attempts: Attempts, changeId?: string,
+    method: Method<Request, Answer>, fields: Request, attempts: Attempts,
+    changeId = randomBytes(16).toString("hex"),
   ): Promise<Answer> {
     if (changeId === "") throw new Invalid("the change id is empty; give one, or leave it out");
-    if (changeId !== undefined) {
-      return this.call(method, { ...fields, changeId: toText(changeId, "a change id") }, attempts);
-    }
-    const later = { changeId: randomBytes(16).toString("hex") };
-    return this.callOrFallBack(method, fields, later, attempts);
-  }
-
-  /** A server that finds the request invalid gets it again without the `later` fields. */
-  private callOrFallBack<Request, Answer>(
-    method: Method<Request, Answer>, fields: Request, later: object, attempts: Attempts,
-  ): Promise<Answer> {
-    const plain = { ...fields, ledger: this.name };
-    const full = { ...plain, ...later };
-    return this.session.retry(attempts, (link, race, { joiner }) =>
-      joiner.call(link, method, full, attempts.limitMs(), race).catch((error: unknown) => {
-        const failure = asFailure(error);
-        const isInvalid = failure.code === Code.INVALID_ARGUMENT;
-        if (!isInvalid || failure.notDone() instanceof Standby) throw failure;
-        return joiner.call(link, method, plain, attempts.limitMs(), race);
-      }).catch(throwFinalIfDamaged));
+    return this.call(method, { ...fields, changeId: toText(changeId, "a change id") }, attempts);
   }
 
   private call<Request, Answer>(

@@ -1,7 +1,7 @@
 // What a ledger's calls take, and the messages that it becomes.
 //
 // Protobuf's encoder also sends a zero or false, and a server refuses any field that it does not
-// know. So a field that 0.5.0 lacks is left out unless it is used.
+// know. So a field that the last release lacks must be left out unless it is used.
 import { types } from "node:util";
 
 import { Invalid } from "../errors";
