@@ -141,11 +141,11 @@ def enums(schema: Schema) -> Iterator[str]:
 
 def types(schema: Schema) -> Iterator[str]:
     for kind in classes(schema):
-        later = [each._replace(type=f"typing.ClassVar[Later[{each.type}]] = Later()")
+        later = [each._replace(type=f"{each.type} = dataclasses.field(default=None, kw_only=True)")
                  for each in members(schema, kind, later=True)]
-        bases = ([kind.base.name] if kind.base else []) + (["Extended"] if later else [])
-        yield "\n\n@dataclasses.dataclass(frozen=True, slots=True)"
-        yield f"class {kind.name}({', '.join(bases)}):" if bases else f"class {kind.name}:"
+        yield "\n\n@has_gained_fields" if later else "\n"
+        yield "@dataclasses.dataclass(frozen=True, slots=True)"
+        yield f"class {kind.name}({kind.base.name}):" if kind.base else f"class {kind.name}:"
         yield from docstring(kind.comment)
         yield ""
         for each in *members(schema, kind, later=False), *later:
@@ -167,11 +167,9 @@ def function(schema: Schema, kind: Class) -> Iterator[str]:
         yield f"    {field.name} = " + (f"list({source})" if field.is_repeated else source)
     yield f"    return {kind.name}("
     yield from (f"        {each.name}={each.value}," for each in released)
-    if later:
-        yield "    )._extend({"
-        for each in later:
-            yield from wrap(f'"{each.name}": {each.value},', " " * 8, " " * 8)
-    yield "    })" if later else "    )"
+    for each in later:
+        yield from wrap(f"{each.name}={each.value},", " " * 8, " " * 8)
+    yield "    )"
 
 
 def imports(module: str, names: list[str]) -> list[str]:

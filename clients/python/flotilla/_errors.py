@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING, Literal
 
-from ._later import ExtendedError, Later
 from ._ledger_enums import Cause
 
 if TYPE_CHECKING:
@@ -50,13 +49,13 @@ class Declined(Refused):
         self.cause, self.account = cause, account
 
 
-class Mismatch(Refused, ExtendedError):
+class Mismatch(Refused):
     """The id of a ledger's account or transfer belongs to other content, which stands. If that
     was done and this is the same payment, a new id would pay it twice.
 
     `first` is that transfer, as it was decided. An account and an import have none."""
 
-    first: "Later[Transfer | None]" = Later()
+    first: "Transfer | None" = None
 
     def __init__(self, text: str) -> None:
         super().__init__(text, "mismatch")
@@ -92,12 +91,12 @@ class Unavailable(NotDone):
     """The cluster did not serve the call in time."""
 
 
-class Conflict(NotDone, ExtendedError):
+class Conflict(NotDone):
     """Other clients kept changing what a transaction read, or kept a lock, until time ran out.
 
     Of a transaction, `key` is the one that was written, or whose lock it did not get."""
 
-    key: Later[bytes | None] = Later()
+    key: bytes | None = None
 
 
 class Denied(NotDone):

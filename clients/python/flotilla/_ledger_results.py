@@ -71,16 +71,15 @@ def transfer_of(message: pb.TransferRecord, replayed: bool = False) -> Transfer:
         reversed={leg.account: int(leg.reversed) for leg in legs if leg.reversed},
         reversals=tuple(message.reversals),
         more_reversals=message.more_reversals,
-    )._extend({
-        "user": message.user or None,
-        "redacted": message.redacted or None,
-        "forced": message.forced or None,
-        "keep_open": message.keep_open or None,
-        "postings": tuple(message.postings) if message.postings else None,
-        "adjustments": tuple(message.adjustments) if message.adjustments else None,
-        "remaining": {leg.account: int(leg.amount) for leg in message.remaining} if
-        message.remaining else None,
-    })
+        user=message.user or None,
+        redacted=message.redacted or None,
+        forced=message.forced or None,
+        keep_open=message.keep_open or None,
+        postings=tuple(message.postings) if message.postings else None,
+        adjustments=tuple(message.adjustments) if message.adjustments else None,
+        remaining={leg.account: int(leg.amount) for leg in message.remaining} if message.remaining
+        else None,
+    )
 
 
 def account_entry_of(message: pb.AccountEntry) -> AccountEntry:
@@ -94,9 +93,8 @@ def account_entry_of(message: pb.AccountEntry) -> AccountEntry:
         held=int(message.held),
         available=int(message.available),
         imported=message.imported,
-    )._extend({
-        "record": transfer_of(message.record) if message.HasField("record") else None,
-    })
+        record=transfer_of(message.record) if message.HasField("record") else None,
+    )
 
 
 def recorded_change_of(message: pb.RecordedChange) -> RecordedChange:

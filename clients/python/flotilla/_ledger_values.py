@@ -5,9 +5,10 @@ import datetime
 import typing
 from collections.abc import Iterable, Mapping
 
-from ._later import Extended, Later
 from ._ledger_choices import NewLegs
 from ._ledger_enums import AccountState, Cause, EntryKind, TransferKind, TransferState
+from ._pickles import Extended as Extended  # noqa: F401  # pickles of 0.6.0 look for it here
+from ._pickles import has_gained_fields
 from ._values import Data, time_of
 from ._writes import Step
 
@@ -167,8 +168,9 @@ class Account(AccountTerms):
     not reached yet, or a raw write has left a gap."""
 
 
+@has_gained_fields
 @dataclasses.dataclass(frozen=True, slots=True)
-class Transfer(Extended):
+class Transfer:
     """What a ledger keeps under a transfer's id."""
 
     id: str
@@ -204,20 +206,20 @@ class Transfer(Extended):
     """The ids of its reversals, or of 1,000 of them if there are more. Only a look-up tells
     them."""
     more_reversals: bool
-    user: typing.ClassVar[Later[str | None]] = Later()
+    user: str | None = dataclasses.field(default=None, kw_only=True)
     """Who has made it. It has none without TLS, or from before cluster version 9."""
-    redacted: typing.ClassVar[Later[bool | None]] = Later()
+    redacted: bool | None = dataclasses.field(default=None, kw_only=True)
     """Its data has been removed. A repeat must still have that data."""
-    forced: typing.ClassVar[Later[bool | None]] = Later()
+    forced: bool | None = dataclasses.field(default=None, kw_only=True)
     """It was allowed to pass floors, ceilings and freezes."""
-    keep_open: typing.ClassVar[Later[bool | None]] = Later()
+    keep_open: bool | None = dataclasses.field(default=None, kw_only=True)
     """Of a posting: it has left the rest held."""
-    postings: typing.ClassVar[Later[tuple[str, ...] | None]] = Later()
+    postings: tuple[str, ...] | None = dataclasses.field(default=None, kw_only=True)
     """Of a pending transfer that was adjusted or posted in parts: the ids of its postings,
     oldest first. Only look-ups and lists of pending transfers tell this and the next two."""
-    adjustments: typing.ClassVar[Later[tuple[str, ...] | None]] = Later()
+    adjustments: tuple[str, ...] | None = dataclasses.field(default=None, kw_only=True)
     """The ids of its adjustments, oldest first."""
-    remaining: typing.ClassVar[Later[dict[str, int] | None]] = Later()
+    remaining: dict[str, int] | None = dataclasses.field(default=None, kw_only=True)
     """What remains of its legs while it is open, if that is not `legs`."""
 
     @property
@@ -226,8 +228,9 @@ class Transfer(Extended):
         return time_of(self.version)
 
 
+@has_gained_fields
 @dataclasses.dataclass(frozen=True, slots=True)
-class AccountEntry(Extended):
+class AccountEntry:
     """One line of an account's statement."""
 
     version: int
@@ -244,7 +247,7 @@ class AccountEntry(Extended):
     held: int
     available: int
     imported: bool
-    record: typing.ClassVar[Later[Transfer | None]] = Later()
+    record: Transfer | None = dataclasses.field(default=None, kw_only=True)
     """With `with_transfers`: its transfer, with the data and all legs, in its first state."""
 
     @property

@@ -9,7 +9,7 @@ import re
 from typing import ClassVar, Generic, TypeVar
 
 from ._errors import HoldState, Invalid, quoted
-from ._shapes import Result, keyed, plain
+from ._pickles import has_gained_fields
 
 T = TypeVar("T")
 Data = str | bytes
@@ -54,16 +54,15 @@ class Event(Row):
     previous_value: bytes
 
 
-@dataclasses.dataclass(frozen=True, eq=False)
-@plain
-class Written(Result):
+@has_gained_fields
+@dataclasses.dataclass(frozen=True, slots=True)
+class Written:
     """A write that is done. `numbers` has the result of each add without escrow, max and min. With
     `replayed`, an earlier attempt had done it, in this call or another with the same id or key.
 
     Under an idempotency key, `result` is what the run that was done has stored. With
     `steps_differed`, that run had other steps, and `numbers` are its sums."""
 
-    __slots__ = "version", "numbers", "replayed"
     version: int
     numbers: tuple[int, ...]
     replayed: bool
@@ -71,27 +70,19 @@ class Written(Result):
     steps_differed: bool = dataclasses.field(default=False, kw_only=True)
 
 
-@dataclasses.dataclass(frozen=True, eq=False)
-@plain
+@has_gained_fields
+@dataclasses.dataclass(frozen=True, slots=True)
 class Hold(Written):
     """A write whose adds are undone unless `id` is confirmed in time. Its `state` is "open", or
-    after a repeat also "confirmed". None: the server does not say."""
+    after a repeat also "confirmed"."""
 
-    __slots__ = ("id",)
     id: int
     state: HoldState | None = dataclasses.field(default=None, kw_only=True)
-
-    def __post_init__(self, *state: HoldState | None) -> None:
-        if state:  # the keyed shape has it as a field
-            self._set({"state": state[0]})
 
     @property
     def name(self) -> str:
         """The id as text, which all clients and the command line take."""
         return hold_name(self.id)
-
-
-delattr(Hold, "state")  # its default would hide the slot
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -103,7 +94,7 @@ class HoldStatus:
     state: HoldState
     time_left: float
     give_back: tuple[tuple[bytes, int], ...]
-    steps_skipped: ClassVar[bool] = False  # a released dataclass gains no field
+    steps_skipped: ClassVar[bool] = False  # pickles name the subclass
 
 
 class HoldStatusWithStepsSkipped(HoldStatus):
@@ -127,9 +118,8 @@ class OpenHold:
         return hold_name(self.id)
 
 
-@dataclasses.dataclass(frozen=True, eq=False)
-@plain
-class Committed(Result, Generic[T]):
+@dataclasses.dataclass(frozen=True)
+class Committed(Generic[T]):
     """A transaction that is done. `value` is what the committed run of the function returned.
 
     With a request id of your own or an idempotency key, that run may belong to another call. Then
@@ -141,26 +131,6 @@ class Committed(Result, Generic[T]):
     replayed: bool
     result: bytes = dataclasses.field(default=b"", kw_only=True)
     steps_differed: bool = dataclasses.field(default=False, kw_only=True)
-
-
-@keyed
-@dataclasses.dataclass(frozen=True, eq=False, slots=True, kw_only=True)
-class KeyedWritten(Written):
-    result: bytes = b""
-    steps_differed: bool = False
-
-
-@keyed
-@dataclasses.dataclass(frozen=True, eq=False, slots=True, kw_only=True)
-class KeyedHold(Hold, KeyedWritten):
-    state: HoldState | None = None
-
-
-@keyed
-@dataclasses.dataclass(frozen=True, eq=False, kw_only=True)
-class KeyedCommitted(Committed[T]):
-    result: bytes = b""
-    steps_differed: bool = False
 
 
 @dataclasses.dataclass(frozen=True, slots=True)

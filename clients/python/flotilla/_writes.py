@@ -174,8 +174,6 @@ def written(request: kv.WriteRequest, answer: kv.WriteResponse, other_key: bytes
     """`other_key` is that of a refused step which the server has added."""
     if answer.refusal == kv.REFUSAL_NONE:
         numbers = tuple(map(int, answer.wide_numbers)) or tuple(answer.numbers)
-        if not request.idempotency_key:
-            return Written(answer.version, numbers, answer.replayed)
         return Written(answer.version, numbers, answer.replayed, result=answer.result,
                        steps_differed=answer.steps_differed)
     if answer.refusal == kv.REFUSAL_HOLD_ENDED:

@@ -256,15 +256,11 @@ class Served(Case):
         self.error(flotilla.Invalid, self.shop.transfer, "order", {"ada\0m": -1, "seller": 1})
         self.assertIsNone(self.shop.look_up("order"))
 
-    def test_later_attributes_stay_out_of_vars(self) -> None:
+    def test_copies_keep_the_gained_fields(self) -> None:
         self.shop.transfer("order", CENT, forced=True)
         mismatch = self.error(flotilla.Mismatch, self.shop.transfer, "order", ORDER)
         *_, entry = self.shop.statement("seller", with_transfers=True)
-        conflict = type("Busy", (flotilla.Conflict, TimeoutError), {})("busy")
-        conflict.key = b"key"
-        self.assertEqual((vars(conflict), conflict.key), ({}, b"key"))
         for clone in (lambda it: it), copy.copy, lambda it: pickle.loads(pickle.dumps(it)):
-            self.assertEqual(vars(clone(mismatch)), vars(flotilla.Mismatch("")))
             self.assertIs(clone(mismatch).first.forced, True)
             self.assertEqual((clone(entry).record.legs, clone(entry).record.user), (CENT, None))
         for kind in (getattr(flotilla, name) for name in flotilla.__all__):

@@ -41,9 +41,6 @@ class Python(unittest.TestCase):
     def test_overlaps(self):
         self.run_program("overlaps.py")
 
-    def test_shapes(self):
-        self.run_program("shapes.py")
-
     def test_wire(self):
         self.run_program("wire.py")
 
