@@ -40,13 +40,6 @@ static const struct command *const admin_parts[] = {
     &command_admin_check,          &command_admin_erase,
     &command_admin_unsafe_recover, NULL};
 
-/* The old names of the parts of `admin range`. */
-static const struct command *const admin_aliases[] = {
-    &command_admin_replicas,     &command_admin_split,
-    &command_admin_merge,        &command_admin_transfer,
-    &command_admin_add_replica,  &command_admin_remove_replica,
-    &command_admin_move_replica, NULL};
-
 static const struct command_heading admin_headings[] = {
     {&command_admin_status, "Inspect the cluster"},
     {&command_admin_node, "Change nodes and ranges"},
@@ -59,7 +52,6 @@ static const struct command command_admin = {
     .name = "admin",
     .help = "inspect and change nodes, ranges, settings and users",
     .parts = admin_parts,
-    .hidden = admin_aliases,
     .headings = admin_headings,
     .interruptible = true,
 };

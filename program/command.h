@@ -36,7 +36,7 @@ struct command {
     int (*run)(const struct command_args *args);
     const struct config_table *table;   /* its options; NULL: it has none */
     const struct command *const *parts; /* of a group, NULL at the end */
-    /* More parts, which work but are not listed or completed: old names, helpers of scripts. */
+    /* More parts, which work but are not listed or completed: helpers of scripts. */
     const struct command *const *hidden;
     const struct command_heading *headings; /* in the order of the parts, zeros at the end */
     /* Of a top-level command: it has nothing to put in order, so a signal ends it at once. */

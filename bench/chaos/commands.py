@@ -28,8 +28,6 @@ READ_ONLY = names("""
 ALWAYS_RUNNING = names("placement|node|router, backup run, standby follow, feed run")
 
 EXCUSED = {
-    "It is another name for a command of `admin range`.":
-        names("admin split|merge|transfer|add-replica|remove-replica|move-replica"),
     "It only runs the other commands.": names("shell"),
     "It makes a new cluster, or the files for one, and calls none that is in use.":
         names("dev-cluster|demo|setup|new-identity"),

@@ -70,8 +70,8 @@ def longest_ms(before, after):
 
 
 def move(c, range_id, source, target):
-    code, _, error = run(["admin", "move-replica", "--range", range_id, "--from", source, "--to", target,
-                          "--placement", c.placement_address], 120)
+    code, _, error = run(["admin", "range", "move-replica", "--range", range_id, "--from", source,
+                          "--to", target, "--placement", c.placement_address], 120)
     assert code == 0, f"range {range_id} does not move: {error}"
 
 

@@ -660,13 +660,6 @@ static int run(const struct command_args *args) {
     return exit_code;
 }
 
-const struct command command_admin_replicas = {
-    .name = "replicas",
-    .help = "show a range's replicas as its leader sees them",
-    .run = run,
-    .table = &list_table,
-};
-
 const struct command command_admin_add_replica = {
     .name = "add-replica", .help = "add a replica on a node", .run = run, .table = &add_table};
 
@@ -682,13 +675,6 @@ const struct command command_admin_move_replica = {
     .help = "move a replica from one node to another",
     .run = run,
     .table = &move_table,
-};
-
-const struct command command_admin_transfer = {
-    .name = "transfer",
-    .help = "transfer a range's leadership to another node",
-    .run = run,
-    .table = &transfer_table,
 };
 
 const struct command command_range_show = {

@@ -1,4 +1,4 @@
-/* `flotilla admin split` and `merge`: a range begins at a key from now on, or none does. */
+/* `flotilla admin range split` and `merge`: a range begins at a key from now on, or none does. */
 
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"

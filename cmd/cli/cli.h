@@ -10,8 +10,8 @@
 /* suggest.c: what was meant by a word that names no command. */
 
 /* Writes the first that exists into the empty `out`: a command further down with exactly this name
- * ("admin status"), a part of `group` that begins with the word, or the part that is nearest by
- * typing errors. False: there is none. */
+ * ("admin status"), a part of `group` that begins with the word, the part that is nearest by
+ * typing errors, or a command further down whose first word it is. False: there is none. */
 bool suggest_command(const struct command *group, const char *word, struct buf *out);
 
 /* complete.c: what may come next on a command line, by the table of commands. bash, zsh and fish

@@ -26,6 +26,14 @@ static void match_part(void *ctx, const char *path, const struct command *comman
         buf_printf(search->out, "%s", path + 1);
 }
 
+static void match_longer_part(void *ctx, const char *path, const struct command *command) {
+    const struct part_search *search = ctx;
+    const size_t len = strlen(search->word);
+    if (search->out->len == 0 && strncmp(command->name, search->word, len) == 0 &&
+        command->name[len] == '-')
+        buf_printf(search->out, "%s", path + 1);
+}
+
 static bool suggest_nearest(const struct command *const *list, struct slice word, struct buf *out) {
     const char *nearest = NULL;
     size_t too_many = 1 + (word.len <= SHORT_WORD_BYTES ? 1 : CONFIG_TYPING_ERRORS_MAX);
@@ -40,7 +48,11 @@ static bool suggest_nearest(const struct command *const *list, struct slice word
 }
 
 bool suggest_command(const struct command *group, const char *word, struct buf *out) {
-    command_tree_walk(group, "", COMMAND_TREE_LISTED, match_part, &(struct part_search){word, out});
-    return out->len > 0 || suggest_longer(group->parts, slice_from_text(word), out) ||
-           suggest_nearest(group->parts, slice_from_text(word), out);
+    struct part_search search = {word, out};
+    command_tree_walk(group, "", COMMAND_TREE_LISTED, match_part, &search);
+    if (out->len > 0 || suggest_longer(group->parts, slice_from_text(word), out) ||
+        suggest_nearest(group->parts, slice_from_text(word), out))
+        return true;
+    command_tree_walk(group, "", COMMAND_TREE_LISTED, match_longer_part, &search);
+    return out->len > 0;
 }

@@ -288,7 +288,7 @@ class Recorder:
                 if tag == "early":
                     self.add_user()
                 self.write_across_ranges(tag)
-                self.servers.admin("split", "--key", {"early": "a/f", "late": "z/f"}[tag])
+                self.servers.admin("range", "split", "--key", {"early": "a/f", "late": "z/f"}[tag])
             if has("write", "--idempotency-key"):
                 self.write_under_idempotency_keys(tag)
                 split_reserved(self.servers, {"early": 1, "late": 2}[tag])

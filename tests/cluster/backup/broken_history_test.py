@@ -132,11 +132,11 @@ class BrokenHistory(unittest.TestCase):
 
         expect_refusals()
         flotilla(*c.feed("a", "a/"), "--once")
-        c.admin("split", "--key", "p")
+        c.admin("range", "split", "--key", "p")
         expect_refusals()
-        c.admin("merge", "--key", "p")
+        c.admin("range", "merge", "--key", "p")
         with self.assertRaisesRegex(AssertionError, "history from before an unsafe recovery"):
-            c.admin("merge", "--key", "m")
+            c.admin("range", "merge", "--key", "m")
         node.kill()
         node.start()
         expect_refusals()

@@ -69,7 +69,7 @@ class OrderedWatch(unittest.TestCase):
             if i == 10:
                 self.cluster.nodes[self.cluster.leader_of("k03")[1]].kill()
             if i == 20:
-                code, _, error = run(["admin", "split", "--key", "k05/a",
+                code, _, error = run(["admin", "range", "split", "--key", "k05/a",
                                       "--placement", self.cluster.placement_address])
                 self.assertEqual(code, 0, error)
         small = list(written)

@@ -34,7 +34,7 @@ def lead_everywhere():
         elsewhere = [(r, node) for r, node in zip(c.status()["ranges"], map(c.node_id, range(3)))
                      if r["leader_node"] != node]
         for r, node in elsewhere:
-            cluster.run(["admin", "transfer", "--range", r["id"], "--to-node", node,
+            cluster.run(["admin", "range", "transfer-leader", "--range", r["id"], "--to-node", node,
                          "--placement", c.placement_address])
         return not elsewhere
     wait_until("every node leads a range", spread, 120)  # stalls make a node unfit for a while

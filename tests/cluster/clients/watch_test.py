@@ -61,7 +61,8 @@ class Watch(unittest.TestCase):
                 c.nodes[c.leader_of("k00")[1]].kill()
                 told = len(self.events(watcher))
                 wait_until("another leader tells", lambda: len(self.events(watcher)) > told + KEYS)
-                code, _, err = run(["admin", "split", "--key", "k05", "--placement", c.placement_address])
+                code, _, err = run(["admin", "range", "split", "--key", "k05",
+                                    "--placement", c.placement_address])
                 self.assertEqual(code, 0, err)
                 told = len(self.events(watcher))
                 wait_until("both halves tell", lambda: len(self.events(watcher)) > told + KEYS)

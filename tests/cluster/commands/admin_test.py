@@ -163,21 +163,21 @@ class Admin(unittest.TestCase):
 
     def test_transfer_moves_a_leader_to_every_node(self):
         for to_node in (1, 2, 3, 1):
-            code, _, err = admin("transfer", "--range", 2, "--to-node", to_node)
+            code, _, err = admin("range", "transfer-leader", "--range", 2, "--to-node", to_node)
             self.assertEqual(code, 0, err)
             wait_until("placement knows", lambda to=to_node: self.leader(2) == to, 10)
 
     def test_transfer_ends_with_its_outcome(self):
         """Not "was asked to lead": the node leads when the command ends, or it says who does and why."""
         for to_node in (1, 2, 3):
-            _, out, _ = admin("transfer", "--range", 3, "--to-node", to_node)
+            _, out, _ = admin("range", "transfer-leader", "--range", 3, "--to-node", to_node)
             self.assertIn(f"node {c.word(to_node)} leads", out)
-            code, out, _ = admin("replicas", "--range", 3, "--json")
+            code, out, _ = admin("range", "show", "--range", 3, "--json")
             self.assertEqual((code, json.loads(out)["leader_node"]), (0, to_node))
         index = c.index_of(1)
         c.nodes[index].kill()
         try:
-            code, _, err = admin("transfer", "--range", 3, "--to-node", 1, "--timeout-ms", 2000)
+            code, _, err = admin("range", "transfer-leader", "--range", 3, "--to-node", 1, "--timeout-ms", 2000)
             self.assertEqual(code, 1)
             self.assertRegex(err, rf"node \S+ still leads: node {c.word(1)} (does not answer|did not take over)")
         finally:
@@ -185,13 +185,13 @@ class Admin(unittest.TestCase):
 
     def test_transfer_that_cannot_be(self):
         for range_id, node in ((99, 1), (2, 99)):
-            code, _, err = admin("transfer", "--range", range_id, "--to-node", node, "--timeout-ms", 2000)
+            code, _, err = admin("range", "transfer-leader", "--range", range_id, "--to-node", node, "--timeout-ms", 2000)
             self.assertEqual(code, 1)
             self.assertIn("99", err)
             self.assertEqual(len(err.strip().splitlines()), 1, err)
 
     def test_transfer_of_no_range(self):
-        code, _, err = admin("transfer", "--range", 99, "--to-node", 1, "--timeout-ms", 10000)
+        code, _, err = admin("range", "transfer-leader", "--range", 99, "--to-node", 1, "--timeout-ms", 10000)
         self.assertEqual(code, 1)
         self.assertIn("range 99 does not exist", err)
         self.assertIn("`flotilla admin ranges` lists those that do", err)

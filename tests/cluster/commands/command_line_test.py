@@ -174,7 +174,7 @@ class CommandLine(unittest.TestCase):
                            "Connection refused; is placement running at that address?", code=1)
 
     def test_admin_does_not_wait_for_an_election_at_a_wrong_address(self):
-        for command in (["split", "--key", "a", "--timeout-s", 600], ["check"],
+        for command in (["range", "split", "--key", "a", "--timeout-s", 600], ["check"],
                         ["range", "show", "--range", 1]):
             self.complains(["admin", *command, "--placement", "127.0.0.1:1,localhost:2"],
                            "no connection to placement at 127.0.0.1:1,localhost:2", "refused", code=1)

@@ -13,9 +13,9 @@ from cluster import run
 from terminal import Terminal
 
 
-ALIASES = {"replicas": "show", "transfer": "transfer-leader", "split": "split", "merge": "merge",
-           "add-replica": "add-replica", "remove-replica": "remove-replica",
-           "move-replica": "move-replica"}
+SUCCESSORS = {"transfer": "transfer-leader", "split": "split", "merge": "merge",
+              "add-replica": "add-replica", "remove-replica": "remove-replica",
+              "move-replica": "move-replica"}
 
 
 def listed_commands():
@@ -40,16 +40,13 @@ class Help(unittest.TestCase):
             self.assertLessEqual(len(text.splitlines()), 42 if group else 46)
             self.assertEqual(run([*group, "--help"])[:2], (0, text))
             below = {path.split()[-1] for path in listed_commands() if path.split()[:-1] == group}
-            hidden = set(ALIASES) if group == ["admin"] else set()
-            self.assertEqual(set(parts_of(*group)), below - hidden)
+            self.assertEqual(set(parts_of(*group)), below)
 
-    def test_an_alias_is_not_completed_and_has_the_help_of_its_command(self):
-        offered = run(["completion", "candidates", "--", "admin", ""])[1]
-        self.assertEqual(re.findall(r"(?m)^\S+", offered), parts_of("admin"))
-        for alias, name in ALIASES.items():
-            self.assertIn(f"admin {alias}", listed_commands())
-            self.assertEqual(run(["admin", alias, "--help"])[:2],
-                             (0, run(["admin", "range", name, "--help"])[1]))
+    def test_a_command_that_has_moved_names_its_successor(self):
+        for word, name in SUCCESSORS.items():
+            code, _, error = run(["admin", word, "--range", 1])
+            self.assertEqual(code, 2)
+            self.assertIn(f"did you mean `flotilla admin range {name}`?", error)
 
     def test_an_option_tells_its_bounds_and_default(self):
         text = " ".join(run(["node", "--help"])[1].split())
@@ -82,12 +79,6 @@ class Manual(unittest.TestCase):
         self.assertIn("flotilla-admin-node-drain.1", wanted)
         self.assertEqual(set(os.listdir(self.pages)), wanted)
         self.assertEqual(output("mandoc", "-T", "lint", "-W", "warning", *self.pages.iterdir()), "")
-
-    def test_the_index_leaves_out_aliases(self):
-        for page in "flotilla.1", "flotilla-admin.1":
-            text = (self.pages / page).read_text().replace("\\-", "-")
-            self.assertIn("flotilla-admin-range-split ", text)
-            self.assertNotIn("flotilla-admin-split ", text)
 
     def test_a_page_says_what_help_says(self):
         for command in "write", "dev-cluster":

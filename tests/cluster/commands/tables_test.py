@@ -83,7 +83,7 @@ if __name__ == "__main__":
     with Cluster(nodes=1, split_keys="") as c:
         c.admin("schedulers", "pause", "all")
         for cut in CUTS:
-            c.admin("split", "--escaped", "--key", escaped(cut), "--timeout-s", 60)
+            c.admin("range", "split", "--escaped", "--key", escaped(cut), "--timeout-s", 60)
         c.admin("node", "rename", 1, "n" * 60)
         c.admin("node", "label", 1, ",".join(f"{name}={name * 4}" for name in ("region", "zone")))
         wait_until("placement knows the ranges",

@@ -17,7 +17,7 @@ NODE_OPTIONS = ("--snapshot-bytes-per-s", 1 << 20, "--log-bytes-kept", 1 << 20, 
 
 
 def replica_on(c, node_id):
-    code, out, _ = run(["admin", "replicas", "--range", 1, "--json", "--placement", c.placement_address])
+    code, out, _ = run(["admin", "range", "show", "--range", 1, "--json", "--placement", c.placement_address])
     if code != 0:
         return None
     replicas = json.loads(out.strip().splitlines()[-1])["replicas"]

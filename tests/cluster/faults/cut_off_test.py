@@ -79,7 +79,7 @@ class CutOff(unittest.TestCase):
         def leads():
             range_id, index = self.c.leader_of("b")
             if index != 0:
-                cluster.run(["admin", "transfer", "--range", range_id, "--to-node",
+                cluster.run(["admin", "range", "transfer-leader", "--range", range_id, "--to-node",
                              self.c.node_id(0), "--placement", self.c.placement_address])
             return index == 0
         self.c.leading_member()

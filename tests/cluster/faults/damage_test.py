@@ -53,16 +53,16 @@ def test_a_difference_is_an_alert_and_a_copy_is_no_witness():
         c.nodes.append(c.make_node(4, OFTEN).start())
         copy = c.node_id(3)
         transfer(c, odd)
-        c.admin("move-replica", "--range", 1, "--from", gone, "--to", copy)
+        c.admin("range", "move-replica", "--range", 1, "--from", gone, "--to", copy)
         code, out = admin(c, "check", "--json")
         checked = json.loads(out)["ranges"][0]
         assert (code, checked["verdict"], checked["outvoted"]) == (1, "different", []), checked
         assert "cannot tell" in checked["advice"], checked
 
         transfer(c, whole)
-        c.admin("move-replica", "--range", 1, "--from", odd, "--to", gone)
+        c.admin("range", "move-replica", "--range", 1, "--from", odd, "--to", gone)
         transfer(c, whole)
-        c.admin("move-replica", "--range", 1, "--from", copy, "--to", odd)
+        c.admin("range", "move-replica", "--range", 1, "--from", copy, "--to", odd)
         c.wait_status("the alert ends", lambda s: s["healthy"] and s["ranges_damaged"] == 0)
 
 
@@ -93,7 +93,7 @@ def test_a_flipped_bit_is_found_behind_the_cache():
         c.nodes[0].kill()
         c.nodes.append(c.make_node(4, OFTEN).start())
         c.wait_led(except_node=c.node_id(0))
-        c.admin("move-replica", "--range", 1, "--from", c.node_id(0), "--to", c.node_id(3))
+        c.admin("range", "move-replica", "--range", 1, "--from", c.node_id(0), "--to", c.node_id(3))
         wait_until("all replicas agree", lambda: admin(c, "check")[0] == 0)
         c.wait_status("the alert ends", lambda s: s["ranges_damaged"] == 0)
 
@@ -105,9 +105,9 @@ def test_a_busy_cluster_raises_no_alarm():
         load = c.bench("hot-issuer", "--duration-s", 8, "--clients", 2, "--rate", 50)
         source, target = c.node_id(0), c.node_id(3)
         while load.running():
-            c.admin("split", "--key", "!")
-            c.admin("merge", "--key", "!")
-            c.admin("move-replica", "--range", 3, "--from", source, "--to", target)
+            c.admin("range", "split", "--key", "!")
+            c.admin("range", "merge", "--key", "!")
+            c.admin("range", "move-replica", "--range", 3, "--from", source, "--to", target)
             source, target = target, source
         expect_clean(c.finish_bench(load))
         wait_compared(c)

@@ -106,7 +106,7 @@ class DamagedLog(unittest.TestCase):
         c.nodes.append(c.make_node(4).start())
         new = c.node_id(3)
         for one in c.status()["ranges"]:
-            code, _, err = run(["admin", "move-replica", "--range", one["id"], "--from", lost, "--to", new,
+            code, _, err = run(["admin", "range", "move-replica", "--range", one["id"], "--from", lost, "--to", new,
                                 "--placement", c.placement_address], timeout_s=60)
             self.assertEqual(code, 0, err)
 

@@ -122,7 +122,7 @@ class FullDisk(unittest.TestCase):
         one = c.status()["ranges"][0]["id"]
 
         def leads_again():
-            cluster.run(["admin", "transfer", "--range", one, "--to-node", node_id,
+            cluster.run(["admin", "range", "transfer-leader", "--range", one, "--to-node", node_id,
                          "--placement", c.placement_address])
             return c.status()["ranges"][0]["leader_node"] == node_id
         wait_until("it leads again", leads_again, 30)

@@ -130,7 +130,7 @@ class TwoClusters(unittest.TestCase):
         with Cluster(nodes=1, ranges=1, secure=False) as c, \
                 Cluster(nodes=1, ranges=1, secure=False) as other:
             mixed = ["--placement", address(c.placement, other.placement)]
-            for command in (["admin", "status"], ["admin", "split", "--key", "k"], FEED[:-1],
+            for command in (["admin", "status"], ["admin", "range", "split", "--key", "k"], FEED[:-1],
                             ["backup", "run", "--to", c.path("backup")]):
                 # A member that answers 250 ms after the other is passed over as hung.
                 code, _, err = wait_until(f"{command} hears both members",

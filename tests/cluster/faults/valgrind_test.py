@@ -30,7 +30,7 @@ def main():
         node.start(timeout_s=300)
         status = c.wait_led(timeout_s=60)
         for r in status["ranges"][:2]:
-            code, out, err = run(["admin", "transfer", "--placement", c.placement_address, "--range", r["id"],
+            code, out, err = run(["admin", "range", "transfer-leader", "--placement", c.placement_address, "--range", r["id"],
                                   "--to-node", c.node_id(1), "--timeout-ms", 20000])
             assert code == 0, out + err
         bench = c.bench("hot-issuer", "--count", "400", "--duration-s", "0", "--clients", "2",

@@ -64,7 +64,7 @@ def operators_are_carried_out_or_say_why_not():
     eventually("there are three", lambda: len(ids("ranges")) == 3)
     c.admin("range", "move-replica", "--range", 2, "--from", 1, "--to", "fourth")
     c.admin("range", "transfer-leader", "--range", 2, "--to-node", "fourth")
-    assert "operators add merge" in refused("merge", "--key", "x", "--timeout-s", 2)
+    assert "operators add merge" in refused("range", "merge", "--key", "x", "--timeout-s", 2)
     eventually("placement knows", lambda: 2 in ids("ranges", "--leader", "fourth"))
     c.admin("operators", "add", "merge", "--range", 2)
     assert ids("ranges") == [1, 2]

@@ -22,14 +22,14 @@ hot = 0  # id of the range of HOT
 
 def admin(command, *options):
     """To its end: (exit code, result of the last line of output or None, complaint)."""
-    code, out, err = run(["admin", command, "--range", hot, *options, "--placement", c.placement_address],
+    code, out, err = run(["admin", "range", command, "--range", hot, *options, "--placement", c.placement_address],
                          timeout_s=90)
     lines = [line for line in out.splitlines() if line.startswith("{")]
     return code, json.loads(lines[-1]) if lines else None, err
 
 
 def replicas():
-    code, result, err = admin("replicas", "--json")
+    code, result, err = admin("show", "--json")
     assert code == 0, err
     return result
 
@@ -52,7 +52,7 @@ def begin_move(from_node, to_node):
     """In the background; its output is the process's log."""
     begin_move.count += 1
     return Process(f"move{begin_move.count}", c.directory, [
-        "admin", "move-replica", "--range", hot, "--from", from_node, "--to", to_node,
+        "admin", "range", "move-replica", "--range", hot, "--from", from_node, "--to", to_node,
         "--placement", c.placement_address]).launch()
 
 
@@ -169,7 +169,7 @@ def the_leader_is_killed_in_the_middle_of_a_move():
 
 
 def leader_now():
-    code, result, _ = admin("replicas", "--json")
+    code, result, _ = admin("show", "--json")
     return result["leader_node"] if code == 0 else 0
 
 
