@@ -254,7 +254,7 @@ def flags_page() -> list[str]:
                  option_list(command.options, families, homes)]
         homes = dict.fromkeys(command.options, command.path) | homes
     aliases = [(f"`flotilla {one.path}`", f"`{one.usage}`") for one in found if one not in commands]
-    return [*page, *shared, "## Aliases", "These names work too, but help does not list them.",
+    return [*page, *shared, "## Aliases", "These are the clients' words for three commands.",
             table(("Alias", "Command"), aliases)]
 
 

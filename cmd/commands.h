@@ -30,9 +30,9 @@ extern const struct command command_admin_status, command_admin_contention, comm
     command_admin_ranges, command_admin_nodes, command_admin_node, command_admin_operators,
     command_admin_schedulers, command_admin_settings, command_admin_rules;
 extern const struct command command_admin_isolate, command_admin_unisolate, command_node_weight;
-extern const struct command command_admin_add_replica, command_admin_remove_replica, command_admin_move_replica,
-    command_admin_split, command_admin_merge, command_admin_members, command_admin_check,
-    command_admin_unsafe_recover;
+extern const struct command command_admin_add_replica, command_admin_remove_replica,
+    command_admin_move_replica, command_admin_split, command_admin_merge, command_admin_members,
+    command_admin_check, command_admin_unsafe_recover;
 
 extern const struct command command_admin_user, command_admin_role, command_admin_upgrade;
 extern const struct command command_admin_audit;

@@ -3,7 +3,6 @@
 
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
-#include "cmd/kv/short_forms.h"
 #include "rpc/security/tls/tls.h"
 #include "txn/refusal_name.h"
 
@@ -38,19 +37,6 @@ static const struct config_table look_up_table = {
                 "  flotilla ledger key-outcome pay-19 --owner shop\n",
     TABLE_OPTIONS(look_up_option_table),
     .operands = "IDEMPOTENCY_KEY",
-    .operands_offset = offsetof(struct look_up_options, kv.operands),
-    .operands_min = 1,
-    .operands_max = 1,
-};
-
-const struct config_table kv_short_look_up_table = {
-    .command = "ledger look-up",
-    .synopsis = "Prints a transfer. It is `flotilla ledger show`, and takes that command's "
-                "options. With one operand, it is the earlier name of `flotilla ledger "
-                "key-outcome`, which does not work on transfers and has the options below.",
-    .examples = "  flotilla ledger look-up shop order-17\n",
-    TABLE_OPTIONS(look_up_option_table),
-    .operands = "LEDGER ID",
     .operands_offset = offsetof(struct look_up_options, kv.operands),
     .operands_min = 1,
     .operands_max = 1,
@@ -109,7 +95,7 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
         common_complain_text(
             look_up->command,
             "if the write had a scope, it is found only with --scope KEY. This says "
-            "nothing about a ledger's transfer: for that, give both operands, as in "
+            "nothing about a ledger's transfer: for that, use "
             "`ledger look-up LEDGER ID`");
 }
 

@@ -6,7 +6,6 @@
 #include "clients/c/retry.h"
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
-#include "cmd/kv/short_forms.h"
 #include "cmd/moment.h"
 
 struct statement_options {
@@ -74,26 +73,6 @@ static const struct config_table balance_table = {
     .examples = "  flotilla ledger counter-balance acct/ada --at '2026-12-01 00:00 UTC'\n",
     TABLE_OPTIONS(balance_option_table),
     ONE_OPERAND("KEY"),
-};
-
-const struct config_table kv_short_statement_table = {
-    .command = "ledger statement",
-    .synopsis = "Prints an account's statement. It is `flotilla ledger entries`, and takes that "
-                "command's options. With one operand, it is the earlier name of `flotilla ledger "
-                "counter-statement`, which does not work on accounts and has the options below.",
-    .examples = "  flotilla ledger statement shop ada --newest-first --limit 10\n",
-    TABLE_OPTIONS(statement_option_table),
-    ONE_OPERAND("LEDGER ACCOUNT"),
-};
-
-const struct config_table kv_short_balance_table = {
-    .command = "ledger balance",
-    .synopsis = "Prints an account's balances. It is `flotilla ledger account`, and takes that "
-                "command's options. With one operand, it is the earlier name of `flotilla ledger "
-                "counter-balance`, which does not work on accounts and has the options below.",
-    .examples = "  flotilla ledger balance shop ada\n",
-    TABLE_OPTIONS(balance_option_table),
-    ONE_OPERAND("LEDGER ACCOUNT"),
 };
 
 /* What the pages so far have told beside their entries. */
@@ -195,7 +174,7 @@ static void warn_of_missing(const struct reading *reading) {
     kv_append_key(&text, slice_from_buf(&reading->key),
                   kv_key_form(kv_session_options(reading->session)));
     buf_printf(&text, ": it never existed, or was deleted with its journal; check the key. This "
-                      "says nothing about a ledger's account: for that, give both operands, as in "
+                      "says nothing about a ledger's account: for that, use "
                       "`ledger balance LEDGER ACCOUNT` or `ledger statement LEDGER ACCOUNT`");
     common_complain(reading->command, &text);
     buf_done(&text);

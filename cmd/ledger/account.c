@@ -237,3 +237,9 @@ const struct command command_ledger_accounts = {.name = "accounts",
                                                 .help = "list accounts with their balances",
                                                 .run = run_command,
                                                 .table = &accounts_table};
+
+/* The clients' word for it. */
+const struct command command_ledger_balance = {.name = "balance",
+                                               .help = "the same as `account`",
+                                               .run = run_command,
+                                               .table = &account_table};

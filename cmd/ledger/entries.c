@@ -332,3 +332,9 @@ const struct command command_ledger_entries = {.name = "entries",
                                                .help = "print an account's statement, also as CSV",
                                                .run = run_command,
                                                .table = &entries_table};
+
+/* The clients' word for it. */
+const struct command command_ledger_statement = {.name = "statement",
+                                                 .help = "the same as `entries`",
+                                                 .run = run_command,
+                                                 .table = &entries_table};

@@ -20,7 +20,6 @@ cmd_sources += files(
   'scales.c',
   'session.c',
   'show.c',
-  'synonyms.c',
   'terms.c',
   'transfer.c',
   'trial_balance.c',

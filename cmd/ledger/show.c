@@ -224,3 +224,7 @@ const struct command command_ledger_pending = {.name = "pending",
                                                .help = "list an account's open pending transfers",
                                                .run = run_command,
                                                .table = &pending_table};
+
+/* The clients' word for it. */
+const struct command command_ledger_look_up = {
+    .name = "look-up", .help = "the same as `show`", .run = run_command, .table = &show_table};

@@ -31,7 +31,7 @@ def _reserve(servers: Servers, coins: int) -> str:
 def _facts(servers: Servers, holds: list[str]) -> list[dict[str, Any]]:
     """The entries of both journals, and the holds without their time."""
     found = [entry for key in (PAYER, SHOP)
-             for entry in _lines(servers, "ledger", "statement", key)[:-1]]
+             for entry in _lines(servers, "ledger", "counter-statement", key)[:-1]]
     for hold in holds:
         shown, = _lines(servers, "hold", "show", hold)
         found.append({name: shown[name] for name in
@@ -51,7 +51,7 @@ def includes(new: Any, old: Any) -> bool:
 def _expect_books(servers: Servers, coins: dict[str, int], orders: list[str]) -> None:
     """Each counter holds so many coins, and its journal accounts for all of them."""
     for key, count in coins.items():
-        *entries, end = _lines(servers, "ledger", "statement", key)
+        *entries, end = _lines(servers, "ledger", "counter-statement", key)
         sums = (must(servers, "get", key), end["closing"]["sum"],
                 sum(int(entry["delta"]) for entry in entries))
         assert set(map(int, sums)) == {count * COIN}, (key, sums)
@@ -75,7 +75,7 @@ def expect_open(servers: Servers, opened: dict[str, Any]) -> None:
     assert json.loads(out)["refusal"] == "mismatch", out
     facts = _facts(servers, opened["holds"])
     assert includes(facts, opened["facts"]), (facts, opened["facts"])
-    balance, = _lines(servers, "ledger", "balance", PAYER)
+    balance, = _lines(servers, "ledger", "counter-balance", PAYER)
     assert balance["exact"] and int(balance["sum"]) == 83 * COIN, balance
 
 

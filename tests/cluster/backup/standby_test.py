@@ -213,7 +213,7 @@ class TakingOver(Sites):
                   "--add", "z -1", "--add"]
         self.must(self.primary, *scoped, "a +1")
         self.catch_up()
-        self.must(self.second, "ledger", "look-up", "P-1", "--scope", "z")
+        self.must(self.second, "ledger", "key-outcome", "P-1", "--scope", "z")
         rows = stored_rows(self.primary)
         standbys.switch(self.primary, self.backup)
         self.assertTrue(self.standby.promote("--planned")["planned"])

@@ -168,8 +168,8 @@ class Scopes(unittest.TestCase):
                       self.shell("put", "till", "6", *key, "--scope", "till", code=1))
         self.assertIn("which was done", self.shell("delete", "--hex", "74696c6c", *key,
                                                    "--scope", "74696c6c", code=1))
-        self.assertIn("done:", self.shell("ledger", "look-up", "shell", "--scope", "till"))
-        self.assertIn("none", self.shell("ledger", "look-up", "shell", code=1))
+        self.assertIn("done:", self.shell("ledger", "key-outcome", "shell", "--scope", "till"))
+        self.assertIn("none", self.shell("ledger", "key-outcome", "shell", code=1))
         self.assertIn("is empty", self.shell("put", "till", "7", *key, "--scope", "", code=2))
         self.shell("put", "till", "7", "--scope", "till", code=2)
         self.assertEqual(self.get(b"till"), b"5")
@@ -189,7 +189,7 @@ class MoveToTls(unittest.TestCase):
         return told.get("refusal") or (int(told["numbers"][0]), told["replayed"])
 
     def finds(self, user: str, *keys: str) -> list[bool]:
-        return [self.call(user, "ledger", "look-up", key)["outcome"] == "done" for key in keys]
+        return [self.call(user, "ledger", "key-outcome", key)["outcome"] == "done" for key in keys]
 
     def restart_router(self, *options: str) -> None:
         self.c.router.stop()
@@ -220,7 +220,7 @@ class MoveToTls(unittest.TestCase):
         self.assertEqual(self.pay("ada", "private"), (5, False))
         self.assertEqual(self.pay("ada", "first"), (6, False))
         self.assertEqual(self.pay("root", "first"), (7, False))
-        self.assertEqual(self.call("eve", "ledger", "look-up", "old"), 5)
+        self.assertEqual(self.call("eve", "ledger", "key-outcome", "old"), 5)
 
 
 if __name__ == "__main__":

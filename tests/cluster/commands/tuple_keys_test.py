@@ -15,7 +15,7 @@ BAD = "(oops)"
 # What a command needs beside its key, which stands at the {}. The others take only an option.
 OPERANDS = {
     "put": "{} v", "lock": "{} -- true", "elect": "{} v", "txn": "--scope {}",
-    "ledger look-up": "id --scope {}", "ledger key-outcome": "id --scope {}",
+    "ledger key-outcome": "id --scope {}",
     "ledger archive": "--key {} --until now --to unused", "feed run": "f --to - --prefix {}",
     "restore": "--from unused --prefix {}", "admin operators add": "split --key {}",
     "admin role grant": "r read {}", "admin role revoke": "r read {}",

@@ -71,7 +71,8 @@ class Archive(unittest.TestCase):
         self.assertRaises(flotilla.Inexact, self.db.balance, "acct/a", first)
         self.assertRaises(flotilla.Inexact, self.db.statement, "acct/a", until=first)
         self.assertIn("archived",
-                      command(self.servers, "ledger", "balance", "acct/a", "--at", first, code=1))
+                      command(self.servers, "ledger", "counter-balance", "acct/a", "--at", first,
+                              code=1))
 
         self.import_files()
         self.assertEqual({key: content(entries(self.db, key)) for key in before}, before)

@@ -125,13 +125,7 @@ class Commands(unittest.TestCase):
                                   ("statement", "entries", "--csv", "ada", f"--until={moment}"),
                                   ("look-up", "show", "--no-json", "--", "fund")):
             self.assertEqual(self.ledger(word, *rest), self.ledger(same, *rest))
-        self.flotilla("write", "--add", "till 7 journal", "--idempotency-key", "till")
-        for word, same in (("balance", "counter-balance"), ("statement", "counter-statement"),
-                           ("look-up", "key-outcome")):
-            self.assertEqual(self.flotilla("ledger", word, *PATIENCE, "till")[0],
-                             self.flotilla("ledger", same, "till")[0])
-            self.assertIn(f"`ledger {word} LEDGER ",
-                          self.flotilla("ledger", word, "ada", code=int(word == "look-up"))[1])
+            self.assertIn("LEDGER", self.flotilla("ledger", word, "ada", code=2)[1])
 
     def test_printed_ids_are_read_back(self) -> None:
         name = "it's\\x41\u200b"

@@ -49,7 +49,7 @@ class Copies(unittest.TestCase):
                          [("imported", False)] * 3 + [("added", False)])
         past = self.copy.balance("moved/a", versions[1])
         self.assertEqual((past.sum, past.exact), (6, True))
-        shown = cluster.run(["ledger", "statement", "moved/a",
+        shown = cluster.run(["ledger", "counter-statement", "moved/a",
                              "--router", self.target.router_address])
         self.assertEqual([line.split("\t")[5:] for line in shown[1].splitlines()],
                          [["imported"]] * 3 + [[]])

@@ -87,15 +87,15 @@ class Shell(unittest.TestCase):
         self.shell("txn", text=f"add book {WIDE} wide journal\ncommit\n")
         between = self.time_after(self.one("get", "book")["version"])
         last = self.one("write", "--add", "book 1 wide")["version"]
-        entry, end = self.objects("ledger", "statement", "book", "--limit", "1")
+        entry, end = self.objects("ledger", "counter-statement", "book", "--limit", "1")
         self.assertEqual((entry["time"], entry["delta"], entry["note"]),
                          (time_of(first), 5, "rent of May"))
-        entry, end = self.objects("ledger", "statement", "book", "--cursor", end["cursor"])
+        entry, end = self.objects("ledger", "counter-statement", "book", "--cursor", end["cursor"])
         self.assertEqual((entry["sum"], end["closing"]["sum"], end["closing"]["gap"]),
                          (str(WIDE + 5), str(WIDE + 6), True))
-        self.assertEqual(self.shell("ledger", "statement", "book", "--until", first).stdout,
+        self.assertEqual(self.shell("ledger", "counter-statement", "book", "--until", first).stdout,
                          f"{time_of(first)}\t{first}\t+5\t5\trent of May\n")
-        balance = ("ledger", "balance", "book", "--at")
+        balance = ("ledger", "counter-balance", "book", "--at")
         before = time_of(int(first) - MILLISECOND)
         self.assertEqual(self.shell(*balance, before).stdout, "0\n")
         self.assertEqual(self.shell(*balance, first).stdout, "5\n")
@@ -103,25 +103,26 @@ class Shell(unittest.TestCase):
         self.assertEqual(self.shell("get", "book", "--at", between).stdout, f"{WIDE + 5}\n")
         self.assertEqual(self.shell("txn", "--at", between, text="get book\nrollback").stdout,
                          f"book\t{WIDE + 5}\n")
-        self.shell("ledger", "statement", "book", "--after", "yesterday", code=2)
+        self.shell("ledger", "counter-statement", "book", "--after", "yesterday", code=2)
         for unix_time in 1798293901, 1798293901001, 1798293901001001, 1798293901001001001:
             self.assertIn("Unix time", self.shell(*balance, str(unix_time), code=2).stderr)
-        cursor = self.objects("ledger", "statement", "book", "--limit", "1")[-1]["cursor"]
+        cursor = self.objects("ledger", "counter-statement", "book", "--limit", "1")[-1]["cursor"]
         for other in ["wide"], ["book", "--newest-first"]:
-            self.shell("ledger", "statement", *other, "--cursor", cursor, code=2)
+            self.shell("ledger", "counter-statement", *other, "--cursor", cursor, code=2)
 
     def test_a_moment_that_is_not_reached_is_waited_for_or_not_exact(self):
         version = int(self.one("write", "--add", "till 5 journal")["version"])
         tomorrow = time_of(version + 86_400_000 * MILLISECOND)
-        failed = self.shell("ledger", "balance", "till", "--at", tomorrow, code=1)
+        failed = self.shell("ledger", "counter-balance", "till", "--at", tomorrow, code=1)
         self.assertEqual(failed.stdout, "")
         self.assertIn("has only reached", failed.stderr)
-        failed = self.shell("ledger", "statement", "till", "--until", tomorrow, "--json", code=1)
+        failed = self.shell("ledger", "counter-statement", "till", "--until", tomorrow, "--json",
+                            code=1)
         self.assertIn("has only reached", failed.stderr)
         closing = json.loads(failed.stdout.splitlines()[-1])["closing"]
         self.assertEqual((closing["sum"], closing["gap"], closing["exact"]), (5, False, False))
-        soon = int(self.one("ledger", "balance", "till")["at"]) + 500 * MILLISECOND
-        told = self.one("ledger", "balance", "till", "--at", str(soon))
+        soon = int(self.one("ledger", "counter-balance", "till")["at"]) + 500 * MILLISECOND
+        told = self.one("ledger", "counter-balance", "till", "--at", str(soon))
         self.assertEqual((told["exact"], int(told["at"])), (True, soon))
 
     def test_a_note_swallows_no_condition(self):
@@ -133,11 +134,11 @@ class Shell(unittest.TestCase):
         def pay(amount, code=0):
             return self.one("write", "--add", f"rent {amount}", "--idempotency-key", "rent",
                             "--fingerprint", amount, "--result", "paid", code=code)
-        self.assertEqual(self.one("ledger", "look-up", "rent", code=1), {"outcome": "none"})
+        self.assertEqual(self.one("ledger", "key-outcome", "rent", code=1), {"outcome": "none"})
         version = pay("50")["version"]
         self.assertTrue(pay("50")["replayed"])
         self.assertEqual(pay("500", code=1)["refusal"], "mismatch")
-        self.assertEqual(self.one("ledger", "look-up", "rent"),
+        self.assertEqual(self.one("ledger", "key-outcome", "rent"),
                          {"outcome": "done", "version": version, "result": "paid"})
         for key, flags in (("steps", ["--same-steps"]), ("print", ["--fingerprint", "1"])):
             self.shell("txn", "--idempotency-key", key, *flags, text="add rent 1\ncommit\n")

@@ -53,7 +53,7 @@ class LeftOut(unittest.TestCase):
                             "--timeout-ms", "60000"], 120)
 
     def look_up(self, user: str, *words: str) -> Any:
-        return self.call(user, "ledger", "look-up", *words)
+        return self.call(user, "ledger", "key-outcome", *words)
 
     def test_none_says_that_it_covers_only_the_callers_keys(self) -> None:
         self.shop.write(add("acct/a", 1), idempotency_key="own")
@@ -153,13 +153,14 @@ class LeftOut(unittest.TestCase):
         for key in "acct/never", "acct/spent", "acct/deleted", "acct/unjournaled":
             missing = key == "acct/never"
             for at in "now", "-1d":
-                code, out, note = self.call("support", "ledger", "balance", key, f"--at={at}")
+                code, out, note = self.call("support", "ledger", "counter-balance", key,
+                                            f"--at={at}")
                 self.assertEqual((out, "there is no counter" in note), ("0\n", missing), key)
                 self.assertTrue(code == 0 or not missing)
             for order in (), ("--newest-first",), ("--after=-0s",):
-                code, _, note = self.call("support", "ledger", "statement", key, *order)
+                code, _, note = self.call("support", "ledger", "counter-statement", key, *order)
                 self.assertEqual((code, "there is no counter" in note), (0, missing), key)
-            told = json.loads(self.call("support", "ledger", "balance", key, "--json")[1])
+            told = json.loads(self.call("support", "ledger", "counter-balance", key, "--json")[1])
             closing = self.shop.statement(key).closing
             self.assertEqual((told.get("missing", False), self.shop.balance(key).missing,
                               closing and closing.missing), (missing,) * 3, key)
