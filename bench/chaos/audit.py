@@ -166,7 +166,7 @@ def counted_entries(lines: list[dict[str, Any]]) -> list[dict[str, Any]]:
         elif line.get("deleted") or line.get("state") == "declined":
             transfers.pop(key, None)
         elif kind in ("transfer", "restored_transfer"):
-            transfers[key] = line["transfer"]
+            transfers[key] = line["id"]
     standing = set(transfers.values())
     return [line for each in counted.values() for line in each if line["transfer"] in standing]
 

@@ -74,7 +74,6 @@ ledger_sources = files(
   'rows/enums.c',
   'rows/imports.c',
   'rows/json.c',
-  'rows/json_aliases.c',
   'rows/keys.c',
   'rows/marker.c',
   'rows/protection.c',

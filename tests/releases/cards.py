@@ -89,7 +89,7 @@ def stop_a_drop(servers: Servers) -> None:
 def expect_open(servers: Servers, opened: Line) -> None:
     for line, old in opened.items():
         new = ledgers.answer(servers, line)
-        assert includes(new, old), (line, new, old)
+        assert includes(new, ledgers.without_aliases(old)), (line, new, old)
 
 
 def _expect_paused(servers: Servers, ledger: str) -> None:

@@ -82,6 +82,31 @@ def call(servers: Servers, line: str, *options: Any, code: int = 0) -> list[Line
     return list(found["lines"])
 
 
+def without_aliases(old: Any) -> Any:
+    """What the shell of a release up to 0.7.0 has printed, less its second names."""
+    if isinstance(old, list):
+        return [without_aliases(each) for each in old]
+    if not isinstance(old, dict):
+        return old
+    found = {name: without_aliases(value) for name, value in old.items()}
+    if "kind" in found and "version" in found:  # a transfer, or an entry
+        found.setdefault("at", found["version"])
+        del found["version"]
+        found.pop("expires", None)
+        if found.get("transfer") == "":
+            del found["transfer"]
+    return found
+
+
+def _line_without_aliases(old: Line) -> Line:
+    """Likewise of a feed."""
+    aliases = {"account": ["account"], "transfer": ["transfer", "declined", "cause", "account"]}
+    found = {name: value for name, value in old.items() if name not in aliases.get(old["type"], [])}
+    if old["type"] in aliases and old["type"] in old:
+        found.setdefault("id", old[old["type"]])
+    return found
+
+
 def _feed(servers: Servers, name: str) -> list[Line]:
     out = must(servers, "feed", "run", name, "--ledger", "shop", "--to", "-", "--once")
     return sorted((line for line in map(json.loads, out.splitlines()) if "version" in line),
@@ -90,7 +115,7 @@ def _feed(servers: Servers, name: str) -> list[Line]:
 
 def _movements(servers: Servers) -> list[list[str]]:
     """Of the account that is archived. They count as imported once they are back."""
-    return [[entry[name] for name in ("version", "transfer", "kind", "amount", "available")]
+    return [[entry.get(name, "") for name in ("at", "transfer", "kind", "amount", "available")]
             for entry in call(servers, "entries shop ada --with-pending")[:-1]]
 
 
@@ -102,7 +127,7 @@ def wait_expired(servers: Servers, transfer: str) -> None:
 def archive(servers: Servers, account: str) -> None:
     """Up to a moment at which Ada has an amount held."""
     must(servers, "ledger", "archive", "shop", "--account", account, "--to", servers.path(ARCHIVE),
-         "--until", call(servers, "show shop ride")[0]["version"])
+         "--until", call(servers, "show shop ride")[0]["at"])
 
 
 def book(servers: Servers) -> None:
@@ -143,14 +168,15 @@ def expect_open(servers: Servers, opened: Line) -> None:
     for line, old in opened["answers"].items():
         is_exact = all(each.get("exact", True) for each in old["lines"])
         new = answer(servers, line, *([] if is_exact else ["--allow-inexact"]))
-        assert includes(new, old), (line, new, old)
+        assert includes(new, without_aliases(old)), (line, new, old)
 
 
 def expect_fed(servers: Servers, opened: Line) -> None:
     delivered = _feed(servers, "books")
     types = {line["type"] for line in delivered} - {"change"}  # 0.5.0 has written none
     assert types == {"account", "transfer", "entry", "opening"}
-    assert includes(delivered, opened["feed"]), (delivered, opened["feed"])
+    old = [_line_without_aliases(line) for line in opened["feed"]]
+    assert includes(delivered, old), (delivered, old)
 
 
 def expect_unarchived(servers: Servers, opened: Line) -> None:

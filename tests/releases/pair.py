@@ -43,7 +43,7 @@ def pay(servers: Servers, transfer: str) -> bool:
 def fed_transfers(servers: Servers) -> list[str]:
     out = servers.must("feed", "run", "books", "--ledger", "shop", "--to", "-", "--ordered",
                        "--once")
-    return [line["transfer"] for line in map(json.loads, out.splitlines())
+    return [line["id"] for line in map(json.loads, out.splitlines())
             if line.get("type") == "transfer"]
 
 

@@ -17,12 +17,12 @@ import { badge, card, choices, empty, PAGE, table } from "./widgets.js";
 /**
  * @typedef {import("./data_widgets.js").Address} Address
  * @typedef {import("./ledger.js").Account & {found: boolean, floor: string | null,
- *   ceiling: string | null, data: string, version: string, exact: boolean}} Account
- * @typedef {{version: string, transfer: string | null, kind: string, amount: string,
+ *   ceiling: string | null, data: string, at: string, exact: boolean}} Account
+ * @typedef {{at: string, transfer: string | null, kind: string, amount: string,
  *   held_amount: string, posted: string, available: string, imported: boolean,
  *   summary?: Summary | null}} Entry
  * @typedef {{data: string, forced: boolean, others: string[], other_count: number}} Summary
- * @typedef {{id: string, amount: string, version: string, deadline_ms: number | null}} Pending
+ * @typedef {{id: string, amount: string, at: string, deadline_ms: number | null}} Pending
  * @typedef {[Account, import("./balance_chart.js").Balances,
  *   {transfers: Pending[], cursor: string | null},
  *   {entries: Entry[], exact: boolean, cursor: string | null}]} Answers
@@ -46,7 +46,7 @@ function summary(account, { ledger }) {
       ["Floor", bound(account.floor)],
       ["Ceiling", bound(account.ceiling)],
       ["Data", account.data && value(account.data)],
-      ["As of (UTC)", time(account.version)],
+      ["As of (UTC)", time(account.at)],
       ["History", h("a", { href: linkTo("changes", { ledger, id: account.id }) }, "Changes")],
       ["Stored as", h("a", { href: linkTo("keys", { prefix }) }, "Keys")],
     ]));
@@ -68,7 +68,7 @@ function pending([{ decimals }, , { transfers, cursor }], address) {
   const columns = [
     { title: "Transfer", cell: ({ id }) => idLink("transfer", address.ledger, id) },
     { title: "Amount", numeric: true, cell: ({ amount }) => change(amount, decimals) },
-    { title: "Since (UTC)", numeric: true, cell: ({ version }) => time(version) },
+    { title: "Since (UTC)", numeric: true, cell: ({ at }) => time(at) },
     {
       title: "Expires (UTC)",
       numeric: true,
@@ -115,7 +115,7 @@ function statement([{ decimals }, , , { entries, exact, cursor }], address) {
       numeric: true,
       cell: ({ kind, imported }) => `${sentence(kind)}${imported ? ", imported" : ""}`,
     },
-    { title: "Time (UTC)", numeric: true, cell: ({ version }) => time(version) },
+    { title: "Time (UTC)", numeric: true, cell: ({ at }) => time(at) },
   ];
   return card("Entries", [!exact && badge("warn", "Not exact"), "Newest first"],
     entries.length > 0 ? table("Entries", columns, entries)

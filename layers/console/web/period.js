@@ -36,7 +36,7 @@ async function load(address, overview) {
     Object.assign(report, { at, cursor, exact: report.exact && exact });
     if (report.transfers.length >= ENOUGH) break;
   }
-  report.transfers.sort((a, b) => Number(BigInt(b.version) - BigInt(a.version)));
+  report.transfers.sort((a, b) => Number(BigInt(b.at) - BigInt(a.at)));
   return { report };
 }
 
@@ -54,7 +54,7 @@ function list({ transfers, after, exact, cursor }, address) {
         h("div.whole", idLink("account", ledger, leg.account), ` ${money(leg.amount, leg)}`)),
     },
     { title: "Description", cell: (transfer) => transfer.data && value(transfer.data) },
-    { title: "Time (UTC)", numeric: true, cell: ({ version }) => time(version) },
+    { title: "Time (UTC)", numeric: true, cell: ({ at }) => time(at) },
   ];
   return [
     h("p.remark", "After ", time(after), ", newest first.", isPart

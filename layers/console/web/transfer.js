@@ -13,9 +13,9 @@ import { badge, card, empty, table } from "./widgets.js";
  * @typedef {import("./data_widgets.js").Address} Address
  * @typedef {import("./data_widgets.js").Currency & {account: string, amount: string,
  *   reversed: string}} Leg
- * @typedef {{found: boolean, id: string, kind: string, state: string, version: string,
+ * @typedef {{found: boolean, id: string, kind: string, state: string, at: string,
  *   imported: boolean, data: string, of: string | null, posting: string | null,
- *   deadline_ms: number | null, ended_version: string | null,
+ *   deadline_ms: number | null, ended_at?: string,
  *   decline: {cause: string, account: string | null} | null, legs: Leg[], reversals: string[],
  *   reversal_count: number, more_reversals: boolean, user?: string, redacted?: boolean,
  *   forced?: boolean, keep_open?: boolean, postings?: string[], adjustments?: string[],
@@ -44,7 +44,7 @@ export function kindOf(transfer) {
 
 /** @param {Transfer} transfer @param {string | undefined} ledger */
 function summary(transfer, ledger) {
-  const { decline, of, posting, deadline_ms: deadline, ended_version: ended } = transfer;
+  const { decline, of, posting, deadline_ms: deadline, ended_at: ended } = transfer;
   /** @param {string[] | undefined} ids */
   const links = (ids) => ids?.map((id) => h("div", idLink("transfer", ledger, id)));
   return card(h("span.id", readable(transfer.id)),
@@ -53,7 +53,7 @@ function summary(transfer, ledger) {
         : badge(TONES[transfer.state], sentence(transfer.state))],
     facts([
       ["Kind", kindOf(transfer)],
-      ["Time (UTC)", time(transfer.version)],
+      ["Time (UTC)", time(transfer.at)],
       ["Declined for", decline && [sentence(decline.cause.replaceAll("_", " ")),
         decline.account && [": ", idLink("account", ledger, decline.account)]]],
       [VERBS[transfer.kind], of && idLink("transfer", ledger, of)],
@@ -114,7 +114,7 @@ function reversals({ reversal_count: count, more_reversals: more }, page, { ledg
       cell: (reversal) => reversal.legs.map((leg) =>
         h("div.whole", idLink("account", ledger, leg.account), ` ${money(leg.amount, leg)}`)),
     },
-    { title: "Time (UTC)", numeric: true, cell: ({ version }) => time(version) },
+    { title: "Time (UTC)", numeric: true, cell: ({ at }) => time(at) },
   ];
   /** @param {string} label @param {number} to @param {boolean} exists */
   const step = (label, to, exists) => h("a.button",

@@ -1,6 +1,5 @@
 #include "layers/ledger/rows/json.h"
 
-#include "layers/ledger/rows/json_aliases.h"
 #include "storage/moment_text.h"
 #include "txn/refusal_name.h"
 
@@ -41,6 +40,10 @@ static void add_id(cJSON *parent, enum ledger_json_place place, const char *name
     buf_done(&text);
 }
 
+static void add_null_if_missing(cJSON *object, const char *name) {
+    if (!cJSON_HasObjectItem(object, name)) json_add_null(object, name);
+}
+
 /* ---- accounts ---- */
 
 static void add_bound(cJSON *object, const char *name, struct ledger_bound bound) {
@@ -76,7 +79,6 @@ void ledger_json_account(cJSON *object, enum ledger_json_place place,
         add_moment(object, account->balances.at);
         json_add_bool(object, "exact", account->balances.exact);
     }
-    ledger_json_account_aliases(object, place, account);
 }
 
 void ledger_json_change(cJSON *object, enum ledger_json_place place, struct slice account,
@@ -173,6 +175,16 @@ static void add_progress(cJSON *object, enum ledger_json_place place,
         add_leg(remaining, place, &history->remaining[i]);
 }
 
+/* The console has these fields in every transfer. */
+static void add_nulls(cJSON *object) {
+    cJSON *decline = cJSON_GetObjectItem(object, "decline");
+    if (decline) add_null_if_missing(decline, "account");
+    add_null_if_missing(object, "of");
+    add_null_if_missing(object, "posting");
+    add_null_if_missing(object, "deadline_ms");
+    add_null_if_missing(object, "decline");
+}
+
 void ledger_json_transfer(cJSON *object, enum ledger_json_place place,
                           const struct ledger_history *history) {
     const struct ledger_record *record = &history->record;
@@ -194,7 +206,7 @@ void ledger_json_transfer(cJSON *object, enum ledger_json_place place,
     if (history->end) add_end(object, place, history->end);
     add_progress(object, place, history);
     if (history->reversed) add_reversals(object, place, history);
-    ledger_json_transfer_aliases(object, place, history);
+    if (place == LEDGER_JSON_CONSOLE) add_nulls(object);
 }
 
 /* ---- entries ---- */
@@ -218,7 +230,7 @@ void ledger_json_entry(cJSON *object, enum ledger_json_place place, struct slice
         ledger_json_amount(object, "available", entry->available);
     if (entry->record)
         ledger_json_transfer(json_add_object(object, "record"), place, entry->record);
-    ledger_json_entry_aliases(object, place, entry);
+    if (place == LEDGER_JSON_CONSOLE) add_null_if_missing(object, "transfer");
 }
 
 /* ---- totals ---- */

@@ -8,7 +8,7 @@
 #include "base/json.h"
 #include "layers/ledger/ledger.h"
 
-/* Where the object is shown. Each place also gets the names that it has released. */
+/* Where the object is shown. */
 enum ledger_json_place {
     LEDGER_JSON_SHELL,
     LEDGER_JSON_CONSOLE, /* ids and data are escaped, like all keys there */

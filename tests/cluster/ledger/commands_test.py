@@ -41,7 +41,7 @@ class Commands(unittest.TestCase):
         for account in "ada", "seller", "fees":
             self.ledger("open", account, "EUR")
         self.funded = int(self.one("transfer", "fund", "bank=-50.00",
-                                   "ada=50.0")["transfer"]["version"])
+                                   "ada=50.0")["transfer"]["at"])
 
     def flotilla(self, *words: str, code: int = 0, text: str = "") -> tuple[str, str]:
         done = subprocess.run([cluster.BIN, *words], input=text, text=True, capture_output=True,
@@ -256,7 +256,7 @@ class Commands(unittest.TestCase):
 
     def test_a_statement_adds_up_without_its_pending_movements(self) -> None:
         self.ledger("authorize", "ride", "ada=-30.00", "seller=30.00")
-        paid = self.one("transfer", "a", "ada=-1.00", "fees=1.00")["transfer"]["version"]
+        paid = self.one("transfer", "a", "ada=-1.00", "fees=1.00")["transfer"]["at"]
         self.ledger("post", "fare", "--of", "ride", "ada=-24.00", "seller=24.00")
         self.ledger("authorize", "open", "ada=-3.00", "seller=3.00")
         self.check_adds_up(self.rows("entries", "ada"), "0.00", "fund", "a", "fare")
@@ -283,7 +283,7 @@ class Commands(unittest.TestCase):
         self.assertIn("ledger check", self.ledger("entries", "ada", "--until", "now", code=1))
 
     def test_archived_entries_become_the_opening_balance(self) -> None:
-        paid = self.one("transfer", "a", "ada=-1.00", "fees=1.00")["transfer"]["version"]
+        paid = self.one("transfer", "a", "ada=-1.00", "fees=1.00")["transfer"]["at"]
         self.ledger("transfer", "b", "ada=-2.00", "fees=2.00")
         self.ledger("archive", "--until", paid, "--to", self.servers.path("archive"))
         self.check_adds_up(self.rows("entries", "ada"), "49.00", "b")

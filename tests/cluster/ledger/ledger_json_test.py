@@ -77,8 +77,7 @@ def fill(c):
     history.write_text("id,date,from,to,amount\nof-1971,1971-01-10,older,old,1.00\n")
     shell(c, "import", history, "--currency", "EUR", "--outside", "older", "--seal")
     shell(c, "archive", "--account", "archived", "--until", "now", "--to", c.path("archive"))
-    cluster.wait_until("it expires", lambda: console(c, "transfer", "expired")["ended_version"],
-                       120)
+    cluster.wait_until("it expires", lambda: console(c, "transfer", "expired").get("ended_at"), 120)
     return before
 
 
@@ -101,10 +100,6 @@ def as_keys(value):
     return escaped(value.encode()) if isinstance(value, str) else value
 
 
-def u64(digits):
-    return int(digits) if digits and int(digits) <= 2**53 else digits
-
-
 def time_of(ms):
     moment = datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=ms)
     return moment.isoformat(timespec="milliseconds") + "Z"
@@ -122,7 +117,7 @@ def paths_in(value, path=""):
 
 
 class OneForm(unittest.TestCase):
-    """What the shell prints, less its aliases, is what the other places must show."""
+    """What the shell prints is what the other places must show."""
 
     maxDiff = None
 
@@ -143,19 +138,15 @@ class OneForm(unittest.TestCase):
 
     def common(self, printed):
         """Of a transfer or an entry that the shell has printed."""
-        deadline_ms = printed.get("deadline_ms")
-        self.assertEqual((printed["version"], printed["time"], printed.get("expires")),
-                         (u64(printed["at"]), time_of(int(printed["at"]) >> 18),
-                          deadline_ms and time_of(deadline_ms)))
+        self.assertEqual(printed["time"], time_of(int(printed["at"]) >> 18))
         self.assertIsInstance(printed["at"], str)
-        return without(printed, "version", "expires")
+        return printed
 
     @staticmethod
     def at_console(transfer):
         decline = transfer.get("decline")
         return as_keys({"of": None, "posting": None, "deadline_ms": None, **transfer,
-                        "decline": decline and {"account": None, **decline},
-                        "version": u64(transfer["at"]), "ended_version": transfer.get("ended_at")})
+                        "decline": decline and {"account": None, **decline}})
 
     def test_accounts_agree(self):
         accounts = shell(self.c, "accounts", "--json")
@@ -165,16 +156,15 @@ class OneForm(unittest.TestCase):
             self.assertEqual(paths_in(account), set(FORMS["Account"]))
             for shown in listed, console(self.c, "account", account["id"]):
                 at = shown["at"]
-                self.assertEqual(shown, {**as_keys(account), "at": at, "version": at,
+                self.assertEqual(shown, {**as_keys(account), "at": at,
                                          "time": time_of(int(at) >> 18)})
             terms = without(account, "data", "data_hex", "posted", "held", "available", "at",
                             "time", "exact")
-            self.assertEqual(self.fed("account", id=account["id"]),
-                             [{**terms, "account": account["id"]}])
+            self.assertEqual(self.fed("account", id=account["id"]), [terms])
 
-    def test_the_shell_keeps_an_early_moment_a_number(self):
+    def test_an_early_moment_is_a_string_too(self):
         [account] = shell(self.c, "account", "old", "--at", 2**53, "--json")
-        self.assertEqual((account["at"], account["posted"]), (2**53, "100"))
+        self.assertEqual((account["at"], account["posted"]), (str(2**53), "100"))
 
     def test_transfers_agree(self):
         seen = set()
@@ -191,10 +181,8 @@ class OneForm(unittest.TestCase):
 
             line = without(transfer, "ended_at", "posting", "reversals", "more_reversals",
                            "postings", "adjustments", "remaining")
-            line.update(without(transfer.get("decline", {}), "index", "refusal"),
-                        legs=[without(leg, "reversed") for leg in transfer["legs"]],
-                        transfer=name, declined="decline" in transfer)
-            if transfer["kind"] == "pending" and not line["declined"]:
+            line["legs"] = [without(leg, "reversed") for leg in transfer["legs"]]
+            if transfer["kind"] == "pending" and "decline" not in transfer:
                 del line["state"]
             self.assertEqual(self.fed("transfer", id=name), [line])
         # ledger_users_test.py sees the other two.
@@ -246,7 +234,7 @@ class OneForm(unittest.TestCase):
         [shown] = console(self.c, "entries", "archived")["entries"]
         self.assertEqual((shown["kind"], shown["transfer"], shown["amount"]),
                          ("opening", None, "7"))
-        self.assertEqual(self.fed("opening"), [without(shown, "version", "transfer", "posted",
+        self.assertEqual(self.fed("opening"), [without(shown, "transfer", "posted",
                                                        "held", "amount", "held_amount", "summary")])
 
     def test_a_customers_statement_hides_what_is_held(self):
