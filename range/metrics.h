@@ -13,7 +13,6 @@
     X(range_inline_turns_total, COUNTER, "turns",                                                  \
       "iterations of idle workers that ran on the network thread")                                 \
     X(range_turn_us, HISTOGRAM, "us", "duration of a worker's iteration, without its disk write")  \
-    X(range_lent_turns_total, COUNTER, "turns", "alias of range_inline_turns_total")               \
     X(range_requests_total, COUNTER, "requests",                                                   \
       "requests that workers took from their mailboxes")                                           \
     X(range_refused_busy_total, COUNTER, "requests", "requests refused because of overload")       \

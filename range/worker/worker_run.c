@@ -132,7 +132,6 @@ static void run_inline(struct range_worker *worker) {
         turns++;
     }
     metric_add(&metric_range_inline_turns_total, turns);
-    metric_add(&metric_range_lent_turns_total, turns);
     bool more = range_worker_pending(worker);
     mutex_unlock(&worker->turn_lock);
     if (more) mailbox_kick(worker->mailbox);

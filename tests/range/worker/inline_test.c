@@ -193,7 +193,6 @@ Test(range_inline, a_lone_write_wakes_nobody) {
     cr_assert_eq(bed.refused, 0);
     /* Admission and timestamp of each are two turns. */
     cr_assert_gt(atomic_load(&metric_range_inline_turns_total.value) - before, 200);
-    cr_assert_gt(atomic_load(&metric_range_lent_turns_total.value), 200, "its other name");
 }
 
 /* Whichever thread takes which turn, nothing waits for ever and nothing is done twice: bursts that
