@@ -24,7 +24,6 @@ print_experiments() { # reads their names
 }
 
 command_help() {
-    local finished=bench/experiments/finished.txt
     if is_experiment "${1:-}"; then
         [[ $1 != soak ]] || need "$packages_split" # it imports gRPC at once
         run_script "$1" --help
@@ -35,9 +34,7 @@ command_help() {
 Each NAME has --help. These experiments start their own clusters, and need an idle machine:
 
 TEXT
-    printf '%s\n' "${!scripts[@]}" | grep -vxFf "$finished" | print_experiments
-    printf '\nFinished experiments and former names, which still run:\n\n'
-    print_experiments <"$finished"
+    printf '%s\n' "${!scripts[@]}" | print_experiments
     cat <<'TEXT'
 
 They measure the build that is shipped, whose libraries the first run compiles (./dev libraries).
@@ -53,14 +50,13 @@ TEXT
 
 packages_of() { # experiment
     case $1 in
-    split | merge | grow | queue | etcd-size | stalled-clients) echo "$packages_split" ;;
+    etcd-size | stalled-clients) echo "$packages_split" ;;
     backup) echo "python3 $packages_postgresql" ;;
     clients) echo "$packages_split etcd-server python3-etcd3 $packages_etcd_go $packages_go" ;;
     faults) echo "$packages_split etcd-server gcc libc6-dev iproute2 nftables" ;;
-    slow-follower | thaw) echo "python3 gcc libc6-dev iproute2" ;;
     kubernetes-size) echo "python3 python3-grpcio openssl" ;;
     leases) echo "$packages_split etcd-server $packages_etcd_go $packages_postgresql" ;;
-    journals | ledger) echo "$packages_split gcc libc6-dev $packages_postgresql" ;;
+    ledger) echo "$packages_split gcc libc6-dev $packages_postgresql" ;;
     placement) echo "$packages_placement" ;;
     size | soak) echo "$packages_split gnuplot-nox" ;;
     transact | store) echo "$packages_split gcc libc6-dev $packages_go $packages_pgx python3-asyncpg

@@ -31,8 +31,6 @@ from fault_rounds import FAULTS, Outcome, Trial  # noqa: E402
 SYSTEMS: dict[str, type[stores.Store]] = {"flotilla": stores.Flotilla, "etcd": stores.Etcd}
 # The harness asserts that servers start and that waits end.
 CANNOT_MEASURE = (fleet.Failed, AssertionError, subprocess.TimeoutExpired)
-# The JSON also has these figures under the names that their aliases were released with.
-RELEASED_NAMES = {"slow_follower": "ratio", "thaw": "worst"}
 
 
 def parse_options(words: list[str]) -> argparse.Namespace:
@@ -41,7 +39,7 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     for option, known in (("--groups", list(FAULTS)), ("--systems", list(SYSTEMS))):
         add(option, type=experiment.names_among(known), default=known, metavar="LIST",
             help=f"comma-separated, of {', '.join(known)}; default all")
-    add("--rounds", "--pairs", type=int,
+    add("--rounds", type=int,
         help=f"the median round counts; default 1, and {manual.ROUNDS_MIN} with --publish")
     add("--seconds", type=int, default=8, help="of each measured period; default 8")
     add("--rate", type=int, help="puts per second; default a third of each system's capacity")
@@ -137,9 +135,7 @@ def main() -> int:
     if options.publish and not failed:
         words = [word for word in sys.argv[1:] if word != "--publish"]
         manual.publish("faults", shlex.join(["./dev", "bench", "faults", *words]), table)
-    released = {RELEASED_NAMES[figure.name]: figure.value
-                for figure in figures if figure.name in RELEASED_NAMES}
-    return floors.report(figures, failed, released, options.json)
+    return floors.report(figures, failed, json_path=options.json)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What the experiments share: verdicts, the last line and exit codes. Aliases keep their options."""
+"""What the experiments share: verdicts, the last line and exit codes."""
 
 import contextlib
 import dataclasses
@@ -14,14 +14,11 @@ BENCH = pathlib.Path(__file__).resolve().parents[2] / "bench"
 sys.dont_write_bytecode = True
 sys.path += [str(BENCH / folder) for folder in ("harness", "compare", "faults", "experiments")]
 
-import compare  # noqa: E402
-import faults  # noqa: E402
 import ledger_floors  # noqa: E402
 import ledger_tables  # noqa: E402
 import manual  # noqa: E402
 import measure  # noqa: E402
 import payment_floors  # noqa: E402
-import scale  # noqa: E402
 import store_rows  # noqa: E402
 import transact_rows  # noqa: E402
 from floors import Bounds, Figure, at_least, at_most, report  # noqa: E402
@@ -126,24 +123,6 @@ class TransactFloors(unittest.TestCase):
         for name in "store", "transact":
             self.assertIn(f"<!-- {name} -->", page)
         self.assertEqual(page.count(transact_rows.ROWS["ycsb-f"].text), 1)
-
-
-class Aliases(unittest.TestCase):
-    def test_faults_takes_the_options_of_slow_follower_and_thaw(self):
-        options = faults.parse_options(
-            "--groups slow-follower,thaw --rounds 5 --pairs 2 --seconds 1 --clients 1,8 --delay-ms 2.5 "
-            "--still-s 3 --value-bytes 9 --in-flight 8 --json j --work w".split())
-        self.assertEqual((options.rounds, options.clients, options.is_steady), (2, [1, 8], False))
-
-    def test_scale_hands_its_options_to_compare(self):
-        [(_, *words)] = scale.commands("--groups ranges,values --rounds 2 --seconds 1 --minutes 3 --resume "
-                                       "--out o".split())
-        options = compare.parse_arguments(list(map(str, words)))
-        self.assertEqual((options.workloads, options.rows, options.seconds, options.minutes, options.out),
-                         ("ranges,values", "many-ranges", 1, 3, "o"))
-
-    def test_scale_leaves_idle_ranges_to_quiet(self):
-        self.assertEqual({command[0].name for command in scale.commands(["--groups", "idle"])}, {"quiet.py"})
 
 
 if __name__ == "__main__":

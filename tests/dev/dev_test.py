@@ -77,22 +77,14 @@ class Commands(unittest.TestCase):
             self.assertEqual((done.returncode, done.stdout.split()[:2]), (0, ["./dev", name]), done.stderr)
 
     def test_each_experiment_is_listed_and_has_the_help_of_its_script(self):
-        released = """backup clients compare elections etcd-size faults grow kubernetes-size leases merge placement queue
-            quiet scale scale-out size slow-follower snapshot soak split stalled-clients thaw threads transactions waits
-            watch zones""".split()
+        released = """backup clients compare etcd-size faults kubernetes-size leases placement quiet scale-out size
+            snapshot soak stalled-clients threads transactions waits watch zones""".split()
         listed = self.dev("bench", "--help").stdout
         for name in released:
             self.assertRegex(listed, f"\n    {name} +[A-Z]")
-            script = "faults" if name in ("slow-follower", "thaw") else name
             done = self.dev("bench", name, "--help")
-            self.assertEqual((done.returncode, done.stdout.split()[:4]), (0, ["usage:", "./dev", "bench", script]),
+            self.assertEqual((done.returncode, done.stdout.split()[:4]), (0, ["usage:", "./dev", "bench", name]),
                              done.stderr)
-
-    def test_finished_experiments_are_listed_apart(self):
-        current, finished = self.dev("bench", "--help").stdout.split("\nFinished experiments")
-        for name, is_finished in ("compare", False), ("scale-out", False), ("scale", True), ("split", True):
-            self.assertEqual([f"\n    {name}  " in part for part in (current, finished)],
-                             [not is_finished, is_finished], name)
 
     def test_an_unknown_one_names_the_way_out(self):
         done = self.dev("tset")
