@@ -300,9 +300,7 @@ release_options=(--buildtype=release -Doptimization=2 -Ddebug=true -Dc_link_args
 # assertions, over the system's libraries. Without link-time optimization an edit costs seconds.
 configure_release() {
     use_compiler_cache
-    configure release gcc "${release_options[@]}" || return
-    # The manual of earlier releases has both names.
-    [[ -L build/debug ]] || { rm -rf build/debug && ln -s release build/debug; }
+    configure release gcc "${release_options[@]}"
 }
 
 build_release() { # targets...

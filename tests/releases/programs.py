@@ -3,7 +3,7 @@
 
     tests/releases/programs.py NAME TREE
 
-TREE is the release's checkout, with build/debug and clients/node built. Existing records stay as
+TREE is the release's checkout, with build/release and clients/node built. Existing records stay as
 they are."""
 
 import contextlib
@@ -94,7 +94,7 @@ def main():
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     tree = pathlib.Path(sys.argv[2]).resolve()
-    cluster.BIN = str(tree / "build/debug/cmd/flotilla")
+    cluster.BIN = str(tree / "build/release/cmd/flotilla")
     with packages_of(tree) as output_of:
         for program in of_release(sys.argv[1]):
             if not record_of(program).exists():

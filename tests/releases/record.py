@@ -3,7 +3,7 @@
 
     tests/releases/record.py NAME [TREE]
 
-NAME is the release's commit. TREE is its checkout, with build/debug and clients/node built;
+NAME is the release's commit. TREE is its checkout, with build/release and clients/node built;
 default: this one.
 
     tests/releases/record.py --lagging NAME BINARY
@@ -64,7 +64,7 @@ def main():
     if len(sys.argv) not in (2, 3) or sys.argv[1].startswith("-"):
         sys.exit(__doc__)
     tree = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) == 3 else HERE.parents[1]
-    prepare(tree / "build/debug/cmd/flotilla")
+    prepare(tree / "build/release/cmd/flotilla")
     record(sys.argv[1], tree)
 
 
