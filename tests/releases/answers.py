@@ -23,7 +23,7 @@ from servers import Servers, address_for, has, lines_of
 # In this order, on four nodes. SPARE has no replica of range 1, LEADER leads it, FOLLOWER does not.
 ADMIN = """
     status; status --node NODE_ADDRESS; nodes; ranges; contention; check; check --range 1
-    replicas --range 1; range show --range 1; members list; unsafe-recover SPARE --dry-run
+    range show --range 1; members list; unsafe-recover SPARE --dry-run
     node label SPARE zone=a; node rename SPARE spare; node drain SPARE
     schedulers list; schedulers resume balance-leaders; schedulers pause all
     settings set replace-after 30m; settings get; rules set --start r/ --end r0 --replicas 3
@@ -32,9 +32,10 @@ ADMIN = """
     user grant ada clerk; user list; role list; user revoke ada clerk; role revoke clerk read a/
     audit add a/; audit list; audit remove a/; activity
     user password ada --none; user remove ada; role remove clerk
-    transfer --range 1 --to-node FOLLOWER; add-replica --range 1 --node SPARE
-    remove-replica --range 1 --node LEADER; move-replica --range 1 --from SPARE --to LEADER
-    split --key b; merge --key b; operators add split --range 1 --key c; operators list
+    range transfer-leader --range 1 --to-node FOLLOWER; range add-replica --range 1 --node SPARE
+    range remove-replica --range 1 --node LEADER
+    range move-replica --range 1 --from SPARE --to LEADER; range split --key b; range merge --key b
+    operators add split --range 1 --key c; operators list
     node remove SPARE --no-wait; node undrain SPARE; schedulers pause balance-leaders --for 1h"""
 CLIENTS = """
     put k v; get k; get absent; scan; scan --count-only; watch k --after VERSION --limit 1
@@ -53,8 +54,8 @@ LEDGERS = """
     write --add wide_1_max_1000000000000000000000_wide; write --add typo_1_must-exist
     write --add book_1_journal --idempotency-key f --fingerprint a --result r
     write --add book_1_journal --idempotency-key f --fingerprint b
-    ledger statement book; ledger statement book --limit 1; ledger balance book
-    ledger look-up f; ledger look-up never
+    ledger counter-statement book; ledger counter-statement book --limit 1
+    ledger counter-balance book; ledger key-outcome f; ledger key-outcome never
     hold reserve 1h --add book_-2_note_held --on-release insert_book_1 --on-lapse add_m_1_note_late
     hold show ID --hex; hold release ID --hex; hold show ID --timeout-ms 10000
     hold reserve 1h --add book_-2 --give-back-ignores-bounds; hold confirm ID --keep-amount 1
@@ -65,7 +66,8 @@ ACCOUNTS = """
     ledger transfer shop uneven ada=-1 bank=2 --minor-units; ledger account shop fees/5%
     ledger accounts shop; ledger pending shop ada; ledger entries shop ada --with-pending
     ledger entries shop ada --limit 1; ledger entries shop seller; ledger check shop
-    write --add scoped_1 --idempotency-key s --scope scoped; ledger look-up s --scope scoped"""
+    write --add scoped_1 --idempotency-key s --scope scoped
+    ledger key-outcome s --scope scoped"""
 DAMAGE = "delete-span --prefix @ledger:shop/a:ada/pending/; ledger check shop --limit 10"
 LEDGER_FEED = "feed run books --to - --ledger shop --once"
 DATA_VIEWS = ("keys?prefix=book", "key?key=book", "ledgers", "accounts?ledger=shop&limit=2",
@@ -114,8 +116,6 @@ UPGRADE_STEPS = {
     "delete-span --prefix @ledger:shop/a:ada/pending/": "--may-damage-ledgers",
     "put @ledger:cards/a:ada/available 1": "--may-damage-ledgers",
 }
-# Numbers of release d9f6cc8c that are strings, because JSON's readers would round them.
-STRINGS = ("json `admin status` .timestamp_next", "json `admin status` .timestamp_bound")
 # Whether these lists have members depends on the speed of the machine. names.py has their fields.
 FLEETING = re.compile(r"\.(busiest_clients|activities|keys\.reads|keys\.writes)\[\]")
 TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number",
@@ -350,7 +350,5 @@ def breaks(old, new):
             yield f"{key} is gone"
             continue
         before, now = set(types) - {"null"}, set(new[key]) - {"null"}
-        if key in STRINGS:
-            before = {"string"}
         if before and now - before:
             yield f"{key} is {sorted(now)} instead of {sorted(before)}"

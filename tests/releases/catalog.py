@@ -2,16 +2,38 @@
 
 import json
 import pathlib
+import re
 
 HERE = pathlib.Path(__file__).resolve().parent
 # The oldest first.
 RELEASES = ["d9f6cc8c", "747247ff", "019a49df", "3931f12e", "72be4605", "301efeee", "1651f303",
             "48799125"]
-WITHDRAWN = (
+LAST = RELEASES[-1]  # only its interfaces are on record
+# The last release's facts that hold no more. CHANGELOG.md gives each its successor.
+WITHDRAWN = re.compile(
     # Of the exception by which a cluster of 0.0.1 served plaintext to the network without a flag.
-    "rpc_cluster_before_tls",
+    r"metric .*rpc_cluster_before_tls"
     # It was the empty end, which is refused, since in a scan that means "to the last key".
-    "if_unchanged(end) default")
+    r"|.*if_unchanged\(end\) default"
+    # Without an order, a watch after the version of an event missed changes.
+    r"|(Async)?Client\.watch\(ordered\) default"
+    # A slot that only a hold has ever filled.
+    r"|(Written|Committed)\.state"
+    # Second names of commands, a metric and JSON fields.
+    r"|admin (split|merge|replicas|transfer|(add|remove|move)-replica)( --.*)?"
+    r"|ledger (balance|statement|look-up)( --.*)?"
+    r"|metric .*range_lent_turns_total|field (ended_version|expires)"
+    r"|json `ledger (adjust|authorize|entries|pending|post|reverse|show|transfers?|void) .*"
+    r"\.(version|expires)"
+    r"|json placement /api/v1/(accounts?|entries|pending|transfers?)\?.*\.(ended_)?version"
+    r"|json `feed run .*` (account \.account|redaction \.(transfer|declined|cause|account)"
+    r"|(restored_)?transfer \.(transfer|declined|cause|account))")
+# The record of an answer is named after its command.
+RENAMED = {"admin replicas": "admin range show", "admin transfer": "admin range transfer-leader",
+           **{f"admin {name}": f"admin range {name}"
+              for name in ("split", "merge", "add-replica", "remove-replica", "move-replica")},
+           "ledger balance": "ledger counter-balance", "ledger look-up": "ledger key-outcome",
+           "ledger statement": "ledger counter-statement"}
 
 
 def since(release):
@@ -24,9 +46,15 @@ def having(file):
     return [release for release in RELEASES if (HERE / release / file).exists()]
 
 
-def load(release, part):
-    facts = json.loads((HERE / release / f"{part}.json").read_text())
-    return {key: fact for key, fact in facts.items() if not key.endswith(WITHDRAWN)}
+def renamed(key):
+    for old, new in RENAMED.items():
+        key = key.replace(f"json `{old} ", f"json `{new} ")
+    return key
+
+
+def load(part):
+    facts = json.loads((HERE / LAST / f"{part}.json").read_text())
+    return {renamed(key): fact for key, fact in facts.items() if not WITHDRAWN.fullmatch(key)}
 
 
 def save(release, part, facts):

@@ -13,43 +13,19 @@ FREE_DEFAULTS = re.compile(
     # They decide how fast a result comes, and not what it is.
     r".* --(batch-scheduling|tick-ms|heartbeat-ms|election-timeout-ms|workers|block-cache-bytes"
     r"|write-buffer-bytes|snapshot-bytes-per-s|compare-bytes-per-s)"
-    # 3 cut a cluster with five replicas to three. A rule now takes the number in force.
-    r"|admin rules set --replicas"
-    # 0 lets the command choose: one range, and a limit that suits the length of the demo.
-    r"|placement --initial-ranges|demo --limit"
     # Without an order, a watch after the version of a printed line missed changes.
     r"|watch --ordered"
     # The safeguards are always on.
     r"|placement --safeguards")
-# From this release on, no new option may take over a key of shared configuration.
-FIRST_WITH_SHARED_KEYS = "301efeee"
 CONSENTS = re.compile(r"yes|(force|accept|allow|may|abandon|overwrite|replace|unsafe|trust).*")
 # A new switch of a released command counts as a consent, unless it is listed here.
-PLAIN_SWITCHES = re.compile(
-    # They say how a file is to be read, or what is printed.
-    r"ledger import --(fee-included|full-numbers|keep-lines|negate|negate-balances|refund-rows)"
-    r"|ledger entries --with-transfers"
-    # They choose a mode, and lift no protection.
-    r"|ledger post --keep-open|standby promote --drill|placement --(bootstrap|safeguards)")
+PLAIN_SWITCHES: set[str] = set()
 # Consents that a release took from the environment too, where they would hold for every command.
 NOW_ONLY_FLAGS = re.compile(
     rf".* --(?!replace-after)({CONSENTS.pattern})|delete-span --to-last-key|ledger import --seal"
     r"|feed drop --forget|feed run --new-sink")
 # New options that must heed a shared configuration.
-SHARED = re.compile(
-    # Without the cluster, a backup that lacks its newest files would pass for intact.
-    r"backup verify --(placement|certs-dir|core-dumps|insecure|log-level|password-file|timeout-ms"
-    r"|user)"
-    # Without the key, the archive would be plaintext.
-    r"|ledger archive --key-file")
-
-
-def _parts(command, text):
-    """The commands directly below `command`, in the help of a release without `help --all`."""
-    if not command:
-        return re.findall(r"(?m)^  ([a-z-]+)  +\S", text)
-    names = re.findall(rf"(?m)^ *flotilla {command} ([a-z][a-z-]*)", text)
-    return [f"{command} {name}" for name in dict.fromkeys(names)]
+SHARED: set[str] = set()
 
 
 def _option(entry):
@@ -80,25 +56,17 @@ def _help(command):
 
 
 def _all_commands():
-    """Hidden ones too. Nothing, if the program is a release without `help --all`."""
-    code, out, _ = run(["help", "--all"])
-    return re.findall(r"(?m)^  flotilla (\S+(?: \S+)*?)(?:  |$)", out) if code == 0 else []
+    """Hidden ones too."""
+    return re.findall(r"(?m)^  flotilla (\S+(?: \S+)*?)(?:  |$)", run(["help", "--all"])[1])
 
 
 def observe():
     """{"admin status": {}, "admin status --json": {"takes": "nothing", "default": "false"}, ...}"""
-    listed = _all_commands()
-    found, level = {}, listed or [""]
+    commands = _all_commands()
+    found = {command: {} for command in commands}
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        while level:
-            texts, level = list(zip(level, pool.map(_help, level))), []
-            for command, text in texts:
-                options = _options(text)
-                if command and "there is no command" not in text:
-                    found[command] = {}
-                found.update({f"{command} --{name}": facts for name, facts in options.items()})
-                if not listed and not options and command != "help":
-                    level += _parts(command, text)
+        for command, text in zip(commands, pool.map(_help, commands)):
+            found.update({f"{command} --{name}": facts for name, facts in _options(text).items()})
     return found
 
 
@@ -139,16 +107,16 @@ def _owners(*builds):
     return owners
 
 
-def taken_keys(old, new, is_last):
+def taken_keys(old, new):
     """The options that `old`'s commands have gained, and that must be only flags. A configuration
-    of its time has its names. One for the last release may also gain those of the next."""
-    owners = _owners(old, new) if is_last else _owners(old)
+    of its time has its names, and may also gain those of the next release."""
+    owners = _owners(old, new)
     for key, facts in new.items():
         command, _, name = key.partition(" --")
         if key in old or command not in old or facts.get("only") == "as a flag":
             continue
-        is_switch = facts["takes"] == "nothing" and not PLAIN_SWITCHES.fullmatch(key)
-        if SHARED.fullmatch(key):
+        is_switch = facts["takes"] == "nothing" and key not in PLAIN_SWITCHES
+        if key in SHARED:
             continue
         if others := owners[name] - {command}:
             yield f"{key} must be flag_only, since `{min(others)}` has that name"

@@ -5,8 +5,8 @@ import re
 
 import catalog
 
-FOLDERS = ("backup", "base", "bench", "clients", "cmd", "console", "etcd", "leases", "ledger",
-           "placement", "program", "raft", "range", "router", "rpc", "server", "storage", "txn")
+FOLDERS = ("base", "bench", "clients", "cmd", "layers", "leases", "placement", "program", "raft",
+           "range", "router", "rpc", "server", "storage", "txn")
 METRIC = re.compile(r"\bX\((\w+), (COUNTER|GAUGE|HISTOGRAM),\s*(?:\\\s*)?\"([^\"]*)\"")
 FIELD = re.compile(r'add_\w+\([^,;"]+,\s*"(\w+)"|\\"(\w+)\\":')
 

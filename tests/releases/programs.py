@@ -22,16 +22,30 @@ RUNNERS = {".py": sys.executable, ".mjs": "node"}
 VARYING = re.compile(r"\b[0-9a-f]{16}\b|-?\d{10,}")  # versions, ids, and names of holds
 # Calls that could give a wrong result and are now refused, each with the changelog's upgrade step.
 # The program must then print what it did before.
+POSITIONAL = "{{name: getattr({0}, name) for name in {0}.__match_args__}}"
 UPGRADE_STEPS = {
     # A bare anchor never says "not committed", and a repeat that differs needs a fingerprint.
-    "3931f12e/programs/results.py": {'"py-never", "n"': '"py-never", steps=[add("n", 1)]',
-                                     '"py-write"': '"py-write", fingerprint="n"'},
-    "3931f12e/programs/results.mjs": {'{ key: "n" }': '{ steps: [add("n", 1)] }',
-                                      '"js-write"': '"js-write", fingerprint: "n"'},
+    "keys.py": {'"py-never", "n"': '"py-never", steps=[add("n", 1)]',
+                '"py-write"': '"py-write", fingerprint="n"'},
+    "keys.mjs": {'{ key: "n" }': '{ steps: [add("n", 1)] }',
+                 '"js-write"': '"js-write", fingerprint: "n"'},
     # The account ends below its floor.
-    "301efeee/programs/results.py": {'seal("a")': 'seal("a", forced=True)'},
-    "301efeee/programs/results.mjs": {'seal("a")': 'seal("a", { forced: true })'},
+    "ledgers.py": {'seal("a")': 'seal("a", forced=True)',
+                   "dataclasses.asdict(result)": POSITIONAL.format("result")},
+    "ledgers.mjs": {'seal("a")': 'seal("a", { forced: true })'},
+    # Python's results have gained keyword-only fields.
+    "basics.py": {"dataclasses.asdict(each)": POSITIONAL.format("each"),
+                  "dataclasses.astuple(each)": f"tuple({POSITIONAL.format('each')}.values())",
+                  "vars(committed)": POSITIONAL.format("committed"),
+                  "type(each)(*values)": "dataclasses.replace(each)",
+                  "Written.__slots__": "Written.__match_args__"},
+    "cards.py": {"dataclasses.asdict(result)": POSITIONAL.format("result")},
+    "journals.py": {"False, hold.id)": 'False, hold.id, state="open")'},
 }
+# Those fields, as they are printed where the release has left them out.
+GAINED = re.compile(r", '?result'?(=|: )b'', '?steps_differed'?(=|: )False"
+                    r"|, '?state'?(=|: )(None|'open')(?=[)}])"
+                    r"|, user=None, redacted=.*?, remaining=(None|\{.*?\})|, record=None")
 
 
 def of_release(release):
@@ -46,7 +60,7 @@ def record_of(program):
 def upgraded(program, home):
     """A copy of it there."""
     copy, text = home / program.name, program.read_text()
-    for old, new in UPGRADE_STEPS.get("/".join(program.parts[-3:]), {}).items():
+    for old, new in UPGRADE_STEPS.get(program.name, {}).items():
         text = text.replace(old, new)
     copy.write_text(text)
     return copy

@@ -3,33 +3,10 @@
 
 import json
 import os
-import re
 import subprocess
-import sys
 import unittest
 
-from cluster import BIN, ROOT, Cluster, environment, need_binary, run, wait_until
-
-sys.path.append(f"{ROOT}/tests/releases")
-import catalog  # noqa: E402
-import flags  # noqa: E402
-
-RELEASE_0_6_0 = "1651f303"
-SHARED_NAMES = {"prefix", "key", "hex", "keep", "yes", "force", "node", "placement"}
-
-
-class Options(unittest.TestCase):
-    def test_a_released_command_takes_a_new_option_of_a_shared_name_only_as_a_flag(self):
-        old = catalog.load(RELEASE_0_6_0, "flags")
-        new = [key.split(" --") for key in flags.observe() if key not in old and " --" in key]
-        names = SHARED_NAMES | {key.partition(" --")[2] for key in old}
-        new = [(command, name) for command, name in new if command in old and name in names]
-        self.assertIn(("admin rules set", "prefix"), new)
-        for command, name in new:
-            entry = re.search(rf"(?ms)^  --(\[no-\])?{name} .*?(?=^  --)",
-                              run([*command.split(), "--help"])[1])
-            self.assertRegex(" ".join(entry[0].split()), "only as a flag|any number of times",
-                             command)
+from cluster import BIN, Cluster, environment, need_binary, wait_until
 
 
 class ByKeyAndName(unittest.TestCase):

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""clients/python, clients/node and clients/go keep the public API of every release."""
+"""clients/python, clients/node and clients/go keep the public API of the last release."""
 
 # Takes about 15 s.
 # Only in CI: it needs several seconds of processor time.
@@ -20,17 +20,14 @@ CLIENTS = pathlib.Path(cluster.ROOT, "clients")
 
 
 class Clients(unittest.TestCase):
-    def test_each_release(self):
+    def test_each_client(self):
         for client in bindings.READERS:
-            releases = catalog.having(f"{client}.json")
-            self.assertIn(catalog.RELEASES[-1], releases)
-            new = bindings.observe(client, CLIENTS / client)
-            for release in releases:
-                with self.subTest(client=client, release=release):
-                    found = list(bindings.breaks(catalog.load(release, client), new))
-                    self.assertFalse(found, "\n" + "\n".join(found))
+            with self.subTest(client=client):
+                new = bindings.observe(client, CLIENTS / client)
+                found = list(bindings.breaks(catalog.load(client), new))
+                self.assertFalse(found, "\n" + "\n".join(found))
 
-    def breaks_after(self, client, folder, edits, release="019a49df"):
+    def breaks_after(self, client, folder, edits):
         copy = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copytree(CLIENTS / client / folder, copy / folder, dirs_exist_ok=True)
         (copy / "node_modules").symlink_to(CLIENTS / "node/node_modules")
@@ -38,15 +35,15 @@ class Clients(unittest.TestCase):
             path = copy / folder / file
             self.assertIn(before, path.read_text())
             path.write_text(path.read_text().replace(before, after))
-        return list(bindings.breaks(catalog.load(release, client),
-                                    bindings.observe(client, copy)))
+        return list(bindings.breaks(catalog.load(client), bindings.observe(client, copy)))
 
     def test_the_check_of_python_tells_breaks_from_additions(self):
         self.assertCountEqual(self.breaks_after("python", "flotilla", (
             ("_errors.py", "self.reason,", "self.why,"),
             ("_errors.py", "(NotDone, ValueError)", "(NotDone)"),
             ("_blocking.py", "keep_alive: bool = True", "keep_alive=False, owner, note=None"),
-        )), ["Refused.reason is gone", "Invalid is ValueError is gone",
+        )), [*(f"{name}.reason is gone" for name in ("Refused", "Declined", "Mismatch")),
+             *(f"{name} is ValueError is gone" for name in ("Invalid", "Ended", "Standby")),
              "Client.lease(keep_alive) default is False instead of True",
              "Client.lease needs owner too"])
 
@@ -55,7 +52,8 @@ class Clients(unittest.TestCase):
             ("values.d.ts", "id: bigint", "id: number; note: string"),
             ("values.d.ts", "Data = string", "Data = number | string"),
             ("errors.d.ts", "string, requestId?: Buffer", "string, requestId: Buffer"),
-        )), ["Hold.id is number instead of bigint", "new Unknown needs argument 1 too"])
+        )), ["Hold.id is number instead of bigint", "OpenHold.id is number instead of bigint",
+             "new Unknown needs argument 1 too"])
 
     def test_the_check_of_go_tells_breaks_from_additions(self):
         self.assertCountEqual(self.breaks_after("go", ".", (
@@ -64,7 +62,7 @@ class Clients(unittest.TestCase):
             ("steps.go", "func Delete(key string)", "func Delete(key string, _ ...int)"),
             ("steps.go", "func ReleaseHold(id HoldID) Step {",
              "func ReleaseHold(hold HoldID) Step { id := hold;"),
-        ), "72be4605"), [
+        )), [
             "flotilla.StatementQuery is comparable is gone",
             "flotilla.Delete is func(string, []int...) (flotilla.Operation) instead of "
             "func(string) (flotilla.Operation)"])

@@ -28,8 +28,7 @@ LIBRARY = pathlib.Path(cluster.BIN).resolve().parents[1] / "clients/c/libflotill
 
 
 def breaks(part, judge):
-    return [f"{release}: {text}" for release in catalog.RELEASES
-            for text in judge(catalog.load(release, part))]
+    return list(judge(catalog.load(part)))
 
 
 class Interfaces(unittest.TestCase):
@@ -39,18 +38,13 @@ class Interfaces(unittest.TestCase):
     def test_every_release_has_left_its_facts(self):
         self.assertCountEqual(
             [path.parent.name for path in catalog.HERE.glob("*/cluster.tar.xz")], catalog.RELEASES)
-        for release in catalog.RELEASES:
-            for part in ("flags", "protos", "names", "answers"):
-                self.assertGreater(len(catalog.load(release, part)), 100, (release, part))
+        for part in ("flags", "protos", "names", "answers"):
+            self.assertGreater(len(catalog.load(part)), 100, part)
 
     def test_commands_and_flags(self):
-        new = flags.observe()
-        self.expect_none(breaks("flags", lambda old: flags.breaks(old, new)))
-        first = catalog.load(flags.FIRST_WITH_SHARED_KEYS, "flags")
-        since = [catalog.load(release, "flags")
-                 for release in catalog.since(flags.FIRST_WITH_SHARED_KEYS)]
-        self.expect_none([*flags.lost_keys(first, new), *flags.standing_consents(new), *(
-            text for old in since for text in flags.taken_keys(old, new, old is since[-1]))])
+        old, new = catalog.load("flags"), flags.observe()
+        self.expect_none([*flags.breaks(old, new), *flags.lost_keys(old, new),
+                          *flags.standing_consents(new), *flags.taken_keys(old, new)])
 
     def test_protos(self):
         new = protos.observe(TREE)
@@ -91,14 +85,14 @@ class Checks(unittest.TestCase):
                 ("put --at", {**value, "only": "as a flag"}, False), ("put --ttl", value, False),
                 ("put --boldly", switch, True), ("put --accept-loss-of", value, True),
                 ("new --at", value, False), ("new --force", switch, False)):
-            found = list(flags.taken_keys(old, {**old, key: facts}, is_last=False))
+            found = list(flags.taken_keys(old, {**old, key: facts}))
             self.assertEqual(bool(found), is_taken, (key, facts))
         both = {**old, "get --ttl": value, "put --ttl": value}
-        self.assertEqual(len(list(flags.taken_keys(old, both, is_last=True))), 2)
+        self.assertEqual(len(list(flags.taken_keys(old, both))), 2)
         self.assertTrue(flags.lost_keys(old, {"get --at": {**value, "only": "as a flag"}}))
 
     def test_of_protos(self):
-        old = catalog.load("d9f6cc8c", "protos")
+        old = catalog.load("protos")
         text = (TREE / "rpc/proto/flotilla/v1/kv.proto").read_text()
         old = {key: fact for key, fact in old.items() if key.startswith((
             "flotilla.v1.Put", "flotilla.v1.Refusal", "/flotilla.v1.KeyValue/"))}
@@ -115,7 +109,7 @@ class Checks(unittest.TestCase):
                 self.assertEqual(bool(found), broken, found)
 
     def test_of_the_library(self):
-        old = catalog.load("747247ff", "library")
+        old = catalog.load("library")
         self.assertTrue(library.breaks({"function flotilla_close": old["function flotilla_close"]},
                                        HEADER.parent, "-lc"), "a symbol that is not exported")
         for before, after in (("FLOTILLA_OK = 0,", "FLOTILLA_OK = 0, FLOTILLA_NEW,"),

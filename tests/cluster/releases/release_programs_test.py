@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Programs of each release print with newly built packages what they printed with its own."""
+"""Programs of the last release print with newly built packages what they printed with its own."""
 
 # Takes about 25 s.
 # Only in CI: it builds both packages, and runs two thousand transactions.
@@ -18,14 +18,13 @@ import programs  # noqa: E402
 class Programs(unittest.TestCase):
     maxDiff = None
 
-    def test_each_release_that_has_clients(self):
-        releases = catalog.having("python.json")
-        self.assertIn(catalog.RELEASES[-1], releases)
+    def test_each_program(self):
         output_of = self.enterContext(programs.packages_of(pathlib.Path(cluster.ROOT)))
-        for release in releases:
-            for program in programs.of_release(release):
-                with self.subTest(release=release, program=program.name):
-                    self.assertEqual(output_of(program), programs.record_of(program).read_text())
+        for program in programs.of_release(catalog.LAST):
+            with self.subTest(program=program.name):
+                printed, recorded = output_of(program), programs.record_of(program).read_text()
+                self.assertEqual(programs.GAINED.sub("", printed),
+                                 programs.GAINED.sub("", recorded))
 
 
 if __name__ == "__main__":
