@@ -17,10 +17,10 @@ rolling  Three members of placement, three nodes and a router go from the releas
          some through the released libflotilla, which also keeps leases and holds open.
          No client may see an error, and the data is verified.
          Then the upgrade is finalized. Old routers must be named first, and the old binary must be
-         refused as a node or member afterwards.
+         refused as a node, member or router afterwards.
 contended
-         Servers are killed and upgraded while two hot pairs of keys have transactions open, before
-         and after finalizing. The released libflotilla reads them, and recovers what is left.
+         Servers are killed and upgraded while two hot pairs of keys have transactions open. The
+         released libflotilla reads them, and recovers what is left.
 continued
          A cluster rolls forward and back with leases and holds open. Each binary
          continues the other's backups and feeds, and restores the backups. The released agent must

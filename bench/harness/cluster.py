@@ -584,5 +584,7 @@ def generated_client(directory, proto="kv"):
                     f"--plugin=protoc-gen-grpc_python={plugin}", f"flotilla/v1/{proto}.proto"], check=True)
     sys.path.insert(0, out)
     import importlib
+    package = importlib.import_module("flotilla.v1")  # the client library has it without stubs
+    package.__path__ = [*package.__path__, os.path.join(out, "flotilla", "v1")]
     return (importlib.import_module(f"flotilla.v1.{proto}_pb2"),
             importlib.import_module(f"flotilla.v1.{proto}_pb2_grpc"))

@@ -9,7 +9,7 @@ from continued import commands_of
 from pair_order import finalize
 
 OLD_VERSION, MIGRATED_VERSION = 9, 10
-ADVICE = "stop"
+ADVICE = "stop all servers"
 
 
 def stop(process: Any) -> None:

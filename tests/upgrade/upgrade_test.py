@@ -110,9 +110,17 @@ class Load:
         program = link_to_release(c, "buyers", options)
         self.buyers = [Process(f"buyers-{way}", c.directory, [way, addresses],
                                program=program).launch() for way, addresses in ways]
+        self.made = 0  # by clients that have ended
 
     def processes(self):
         return [self.reservations, self.lists, *self.transfers, *self.buyers]
+
+    def end_own_routers(self):
+        """Ends the clients whose library has a router inside."""
+        transfers, buyers = self.transfers.pop(), self.buyers.pop()
+        for client in transfers, buyers:
+            assert client.stop(PATIENCE_S, signal.SIGINT) == 0, client.tail()
+        self.made += len(transfers.log().splitlines())
 
     def counts(self):
         for process in self.processes():
@@ -138,7 +146,7 @@ class Load:
         assert history["strictly_serializable"] and history["committed"], history
         for client in self.transfers + self.buyers:
             assert client.wait(PATIENCE_S) == 0, client.tail()
-        made = sum(len(client.log().splitlines()) for client in self.transfers)
+        made = self.made + sum(len(client.log().splitlines()) for client in self.transfers)
         code, out, err = run(["get", "zone/credited", "--router", self.cluster.router_address])
         assert code == 0 and int(out) == made, f"{made} transfers were made: {out}{err}"
         print(f"     {figures['acked']} reservations, {made} transfers, "
@@ -177,6 +185,8 @@ class Rolling:
                 yield from self.finalize()
                 self.load.verify()
                 yield "no client saw an error, and nothing was lost or doubled"
+                self.expect_router_refused()
+                yield "the finalized cluster refuses an old router, which tells its clients why"
             finally:
                 self.load.close()
 
@@ -300,7 +310,7 @@ class Rolling:
         self.wait_upgrade("only the released libraries are old", self.has_new_servers)
         wait_until("the libraries are named", lambda:
                    self.refusal().count("router inside a program") >= 2, PATIENCE_S)
-        finalize.append("--allow-old-routers")
+        self.load.end_own_routers()
         yield "finalize names an old router, and those of the released library"
 
         wait_until("finalize succeeds", lambda: run(finalize)[0] == 0, PATIENCE_S, 0.2)
@@ -319,8 +329,14 @@ class Rolling:
             ended_with(newcomer, words)
         yield "the old binary is refused as a node and as a member, and the new one goes on"
 
-        self.restart(c.router, self.old)
-        yield "an old router works in the finalized cluster"
+    def expect_router_refused(self):
+        c = self.c
+        assert c.router.stop(PATIENCE_S) == 0, c.router.tail()
+        c.router.program = self.old
+        c.router.start(PATIENCE_S)
+        for command in ["get", "zone/credited"], ["put", "zone/credited", "0"]:
+            code, text = said_by(*command, "--router", c.router_address)
+            assert code == 5 and "too old for cluster version" in text, (code, text)
 
 
 class Contended:
@@ -396,18 +412,23 @@ class Contended:
         self.crash(c.nodes[0], NEW, client=self.old)
         yield "all go forward, and a node goes back, with transactions open"
 
-        finalize = ["admin", "upgrade", "finalize", "--allow-old-routers",  # those of the readers
-                    "--placement", c.placement_address]
-        with self.increments():
-            wait_until("finalize succeeds", lambda: run(finalize)[0] == 0, PATIENCE_S, 0.2)
         wait_until("keys are handed over and writes merged", self.takes_new_paths, PATIENCE_S)
-        yield "after finalizing, keys are handed over and writes are merged"
-
         self.crash(c.router, NEW)
         self.crash(c.nodes[c.leader_of("increment/1")[1]], NEW)
         self.crash(c.router, NEW, client=self.old)
         self.crash(c.router, self.old)
+        self.crash(c.router, NEW)
         yield "the released library and router get past what a dead router has left"
+
+        assert all(len(set(values)) > 1 for values in self.values())
+        for reader in self.readers:
+            reader.kill()
+        load = self.launch(NEW, "bench", "increment", "--router", c.router_address,
+                           "--clients", 4, "--duration-s", 10)
+        finalize = ["admin", "upgrade", "finalize", "--placement", c.placement_address]
+        wait_until("finalize succeeds", lambda: run(finalize)[0] == 0, PATIENCE_S, 0.2)
+        assert load.wait(PATIENCE_S) == 0, load.tail()
+        yield "the upgrade is finalized with transactions open"
 
     def run(self):
         with self.c as c:
@@ -421,7 +442,6 @@ class Contended:
                 yield from self.roll()
                 reservations.child.send_signal(signal.SIGINT)
                 cluster.expect_clean(c.finish_bench(reservations, 2 * PATIENCE_S))
-                assert all(len(set(values)) > 1 for values in self.values())
                 c.admin("check", timeout_s=5 * PATIENCE_S)
                 yield "nothing was lost, doubled or seen in half"
             finally:
