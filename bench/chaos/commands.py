@@ -20,7 +20,7 @@ READ_ONLY = names("""
     ledger account|accounts|entries|changes|show|pending|check|statement|balance|look-up,
     ledger counter-statement|counter-balance|key-outcome|transfers|trial-balance,
     lease show|list, hold show|list, backup list|verify, standby lost-writes, feed list, cert show,
-    admin status|nodes|ranges|hot|contention|metrics|check|replicas, admin range show,
+    admin status|nodes|ranges|hot|contention|metrics|check, admin range show,
     admin members list, admin settings get, admin rules get|check, admin schedulers list,
     admin operators list|show, admin holds list, admin user list, admin role list, admin audit list,
     admin upgrade status, bench split-keys|verify""")

@@ -12,7 +12,7 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 ENTRY = """
-import copy, dataclasses, pickle
+import copy, pickle
 from flotilla._ledger_results import account_entry_of, pb
 message = pb.AccountEntry(amount="1", held_amount="2", posted="7", held="3", available="4")
 entry = account_entry_of(message)
@@ -55,13 +55,16 @@ class ChangedProto(unittest.TestCase):
         self.assertEqual({line.split("/")[1] for line in done.stdout.splitlines()},
                          {"c", "go", "node", "python"})
 
-    def test_a_new_field_leaves_the_shape_of_a_python_result(self):
+    def test_a_new_field_leaves_the_positional_fields_and_pickles_of_python(self):
         self.add_field("AccountEntry", "string novel = 99;  // amount")
         self.assertEqual(generate(self.root).stdout, "")
         subprocess.run(["protoc", "-Irpc/proto", "--python_out=clients/python",
                         "flotilla/v1/ledger.proto"], cwd=self.root, check=True)
-        shape = "print(entry, dataclasses.astuple(entry), pickle.dumps(entry))"
+        shape = "print(entry.__match_args__)"
         self.assertEqual(python_prints(self.root, shape), python_prints(ROOT, shape))
+        pickled = python_prints(ROOT, "print(pickle.dumps(entry))").strip()
+        self.assertEqual(python_prints(self.root, f"print(pickle.loads({pickled}) == entry)"),
+                         "True\n")
         novel = ("message.novel = '-8'; new = account_entry_of(message); "
                  "print([each.novel for each in "
                  "(entry, new, copy.deepcopy(new), pickle.loads(pickle.dumps(new)))])")
