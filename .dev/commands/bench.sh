@@ -105,32 +105,15 @@ binary_of_release() ( # commit
     released_binary "$1"
 )
 
-compares_with_release() { # options...
-    [[ " $*" != *" --release"* ]] || return 1
-    [[ ! " $*" =~ \ --(rows|workloads) || " $* " =~ [\ ,=](own|snapshot-scan)[\ ,] ]]
-}
-
 run_comparison() { # options...
-    local release scan=()
     need "$packages_compare"
     [[ $* == *--systems* && $* != *postgresql* ]] || need "$packages_postgresql"
     if [[ $* == *gateway* ]]; then
         need "$packages_etcd_go"
         want_kubernetes
     fi
-    if compares_with_release "$@"; then
-        need "$packages_build git lld"
-        release=$(binary_of_release 747247ff) || exit 1
-        scan=(--release "$release")
-    fi
-    if [[ -z ${FLOTILLA_BIN:-} ]]; then
-        if [[ -n ${release:-} ]]; then
-            build comparable configure_comparable cmd/flotilla
-            scan+=(--like-release build/comparable/cmd/flotilla)
-        fi
-        build_for_comparison
-    fi
-    run_script compare "${scan[@]}" "$@"
+    [[ -n ${FLOTILLA_BIN:-} ]] || build_for_comparison
+    run_script compare "$@"
 }
 
 run_regressions() { # options...

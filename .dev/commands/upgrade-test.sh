@@ -65,11 +65,11 @@ compile_release() {
 }
 
 released_binary() { # commit
-    local commit=$1 entry mended=""
+    local commit=$1 entry mended
     git cat-file -e "$commit^{commit}" 2>/dev/null ||
         die "this clone lacks release $commit: git fetch --unshallow, or name a build of it (--help)"
-    # Later releases refuse to build with a RocksDB that hides failed reads.
-    [[ $commit == 747247ff ]] || mended=$(mended_rocksdb_path) || return
+    # Releases refuse to build with a RocksDB that hides failed reads.
+    mended=$(mended_rocksdb_path) || return
     # The binary is linked against the system's shared libraries.
     entry=$(cache_entry "release-$commit" "$(pkg-config --modversion rocksdb grpc)$mended")
     fill_cache "$entry" compile_release || return

@@ -65,10 +65,6 @@ def parse_arguments(words=None):
     parser.add_argument("--history-gb", type=float, help="of --rows payments; default 4, and 0.1 with --quick")
     parser.add_argument("--systems", help="comma-separated, of flotilla, postgresql and etcd; default all "
                         "(PostgreSQL if it is installed)")
-    parser.add_argument("--release", type=os.path.abspath, metavar="BINARY",
-                        help="the flotilla of release 747247ff, which the snapshot scan is compared with")
-    parser.add_argument("--like-release", type=os.path.abspath, metavar="BINARY",
-                        help="for that scan: this version, built with the options and libraries of --release")
     parser.add_argument("--previous", type=os.path.abspath, metavar="BINARY",
                         help="the flotilla of the last release, built as the measured one is; it gets the rows "
                         f"of {rows.PREVIOUS_TABLES} too, and the exit code is 1 when one has lost more than a tenth")
@@ -403,7 +399,7 @@ def write_results(out, pieces, settings):
 def publish(pieces, settings):
     """Returns whether any table was whole."""
     command = shlex.join(["./dev", "bench", "compare", *sys.argv[1:]])
-    command = re.sub(r" --publish| --(like-release|release|previous|other-build|work|out) \S+", "", command)
+    command = re.sub(r" --publish| --(previous|other-build|work|out) \S+", "", command)
     rounds, plain = pieces.rounds(), dataclasses.asdict(settings)
     sections = report.manual_tables(rounds, plain)
     if panels := headline.panels_of(rounds):
@@ -431,7 +427,7 @@ def measure_payments(arguments, settings, data, out):
 def main():
     arguments = parse_arguments()
     settings = settings_of(arguments)
-    groups = [*workloads.groups(settings, arguments.release, arguments.like_release).values(),
+    groups = [*workloads.groups(settings).values(),
               *etcd_api.groups(settings), *workloads.scale_groups(settings)]
     chosen = None if payment_batches(arguments) else (chosen_systems(arguments), chosen_loads(arguments, groups))
     cluster.need_binary()

@@ -127,9 +127,7 @@ def row_tables(rounds, settings):
         if columns:
             found.append(table([column[0][0] for column in columns],
                                [[text for _, text in line] for line in zip(*columns)]))
-    builds = {f"The scan of {SYSTEM_NAMES[system]} used {r[system]['snapshot-scan']['build']}."
-              for r in rounds for system in SYSTEM_NAMES if "snapshot-scan" in r.get(system, {})}
-    return found and [*found, *sorted(builds), *disturbances(rounds),
+    return found and [*found, *disturbances(rounds),
                       "† The peers run with their best number of clients. "
                       "For times and sizes, a lower ratio is better."]
 

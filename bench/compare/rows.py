@@ -103,8 +103,6 @@ TABLES = {
                             ("f", "50% read-modify-write"))
     ],
     "own": [
-        Row("snapshot-scan", "Snapshot scan of {large_keys:,} keys against the release, rows per s",
-            same("snapshot-scan", "baseline"), goal=2),
         Row("many-ranges", "Puts over 1,024 ranges against one range, per s",
             same("many-ranges", "baseline"), 0.55, 0.8),
         Row("cut-issuer", "A hot issuer cut in two against an uncut one, 64 clients, per s",

@@ -295,13 +295,13 @@ def ycsb_group(settings):
     return Group("ycsb", loads, {"flotilla": cut("put", settings.ranges, keys=keys)}, keys)
 
 
-def own_groups(settings, release, like_release):
-    """Flotilla against a baseline. The programs are those of the scan, or None."""
+def own_groups(settings):
+    """Flotilla alone, or against a baseline."""
     four = cut("put", 4, keys=settings.large_keys)
     unsplit = {"node_options": NO_SPLITS}
     return [
-        Group("snapshot-scan", [Procedure("snapshot-scan", snapshot_scan, OWN if release else FLOTILLA)],
-              {"flotilla": {**four, "program": like_release}, "baseline": {**four, "program": release}},
+        Group("snapshot-scan", [Procedure("snapshot-scan", snapshot_scan, FLOTILLA)],
+              {"flotilla": four},
               settings.large_keys, random_values=False),  # or it would time the escaping of bytes
         Group("many-ranges", [Procedure("many-ranges", many_ranges, OWN)],
               {"flotilla": {**cut("put", MANY_RANGES, keys=settings.keys), **unsplit}, "baseline": unsplit}),
@@ -349,8 +349,7 @@ def snapshot_scan(system, settings):
     """With the command line of the system's own release."""
     address, began = f"127.0.0.1:{system.leader().port}", time.monotonic()
     per_s = scan_all(system.program, address, settings.large_keys) / (time.monotonic() - began)
-    version = subprocess.check_output([system.program, "version"], text=True)
-    return {"per_s": per_s, "build": "; ".join(version.splitlines())}
+    return {"per_s": per_s}
 
 
 def many_ranges(system, settings):
@@ -448,10 +447,10 @@ def disk_bytes(directory):
     return total
 
 
-def groups(settings, release=None, like_release=None):
+def groups(settings):
     """Every group, by name, in the order of a full run."""
     made = [forms_group(settings), *wide_groups(), *transaction_groups(), put_group(settings), hot_group(settings),
-            read_group(settings), ycsb_group(settings), *own_groups(settings, release, like_release),
+            read_group(settings), ycsb_group(settings), *own_groups(settings),
             *(Group(run.__name__, [Procedure(run.__name__, run)], spoils=True)
               for run in (failover, restart, memory))]
     return {group.name: group for group in made}
