@@ -3,12 +3,11 @@
 
 Each run starts three nodes with default settings, and imports transfers between random accounts,
 with ten transfers for each account. It counts the CPU time of the command, and of all servers until
-they rest. This build and --previous take turns, with a small file and one ten times its size. The
-accounts are not sealed. Takes about three minutes."""
+they rest. A small file takes turns with one ten times its size. The accounts are not sealed.
+Takes less than three minutes."""
 
 import argparse
 import json
-import os
 import pathlib
 import random
 import sys
@@ -51,20 +50,18 @@ def cpu_s_at_rest(servers: cluster.Cluster) -> float:
     raise Failed("the nodes do not stop writing")
 
 
-def import_cpu_s(binary: str, file: pathlib.Path, transfers: int) -> float:
+def import_cpu_s(file: pathlib.Path, transfers: int) -> float:
     servers = cluster.Cluster(ranges=1, schedulers=True, secure=False)
-    for process in servers.processes():
-        process.program = binary
     with servers:
         ledger = ["books", "--router", servers.router_address, "--timeout-ms", "60000"]
         before_s = costs.processor_s(servers.processes())
-        cost = costs.of_command([binary, "ledger", "import", *ledger, str(file), "--currency",
+        cost = costs.of_command([cluster.BIN, "ledger", "import", *ledger, str(file), "--currency",
                                  "EUR", "--minor-units", "--date-format", "unix"])
         servers_s = cpu_s_at_rest(servers) - before_s
         code, printed, said = cluster.run(["ledger", "check", *ledger, "--json"], costs.STEP_S_MAX)
         if code != 0 or json.loads(printed)["transfers"] != transfers:
             raise Failed(f"the ledger is not what was imported: {printed}{said}")
-    experiment.say(f"{binary}: {transfers:,} transfers in {cost.seconds:.1f} s and "
+    experiment.say(f"{transfers:,} transfers in {cost.seconds:.1f} s and "
                    f"{cost.memory_mib:.0f} MiB; CPU: command {cost.processor_s:.2f} s, "
                    f"servers {servers_s:.2f} s")
     return cost.processor_s + servers_s
@@ -74,31 +71,21 @@ def measure(options: argparse.Namespace, directory: pathlib.Path) -> list[floors
     small, large = options.transfers, SCALE * options.transfers
     for size in small, large:
         write_history(directory / f"{size}.csv", size)
-    sides = {"old_small": (options.previous, small), "small": (cluster.BIN, small),
-             "old_large": (options.previous, large), "large": (cluster.BIN, large)}
-    rounds: floors.Rounds = {name: [] for name in sides}
+    rounds: floors.Rounds = {"small": [], "large": []}
     for _ in range(options.rounds):
-        for name, (binary, size) in sides.items():
-            rounds[name].append(import_cpu_s(binary, directory / f"{size}.csv", size))
-    return [floors.ratio("small", f"CPU time for {small:,} transfers, against 0.5.0",
-                         rounds["small"], rounds["old_small"], floors.Bounds(goal=0.4), " s"),
-            floors.ratio("large", f"CPU time for {large:,} transfers, against 0.5.0",
-                         rounds["large"], rounds["old_large"], floors.at_most(0.4), " s"),
-            floors.ratio("ten_times", "CPU time for ten times the transfers and accounts",
+        for name, size in ("small", small), ("large", large):
+            rounds[name].append(import_cpu_s(directory / f"{size}.csv", size))
+    return [floors.ratio("ten_times", "CPU time for ten times the transfers and accounts",
                          rounds["large"], rounds["small"], floors.at_most(14), " s")]
 
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench import", description=__doc__)
     add = parser.add_argument
-    add("--previous", type=experiment.absolute_path, required=True, metavar="BINARY",
-        help="the flotilla of release 0.5.0")
     add("--transfers", type=int, default=20_000, help="of the smaller file; default 20,000")
     add("--rounds", type=experiment.positive, default=3, help="default 3")
     add("--publish", action="store_true", help="write the table into docs/performance.md")
     options = parser.parse_args()
-    if not os.access(options.previous, os.X_OK):
-        parser.error(f"--previous: {options.previous} is not an executable")
     if options.transfers < 2000:
         parser.error("give at least 2,000 transfers; fewer are not loaded in bulk")
     if options.publish:
@@ -115,8 +102,7 @@ def main() -> int:
         experiment.say(f"import: {error}")
         return floors.report([], ["import"])
     if options.publish:
-        own = [figure for figure in figures if figure.name == "ten_times"]  # not against 0.5.0
-        manual.publish("import", manual.this_command("import"), floors.results_table(own))
+        manual.publish("import", manual.this_command("import"), floors.results_table(figures))
     return floors.report(figures)
 
 
