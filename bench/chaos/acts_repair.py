@@ -6,7 +6,6 @@ from collections.abc import Callable
 
 import audit
 import card_orders
-import commands
 import customers
 import flotilla
 import orders
@@ -29,12 +28,9 @@ def damage(world: World, *words: object) -> None:
 
 
 def delete_ledger(world: World, name: str = LEDGER) -> None:
-    if "ledger drop" in commands.of_program():
-        dropped = world.operator.must("ledger", "drop", name, "--yes")
-        left = world.pair.primary.rows(f"@ledger:{name}/")
-        Rule.TRUTH.require(len(left) <= 1, f"{len(left)} rows are left, but {dropped}")
-    else:
-        world.operator.must("delete-span", "--prefix", f"@ledger:{name}/")
+    dropped = world.operator.must("ledger", "drop", name, "--yes")
+    left = world.pair.primary.rows(f"@ledger:{name}/")
+    Rule.TRUTH.require(len(left) <= 1, f"{len(left)} rows are left, but {dropped}")
 
 
 def restore(world: World, *flags: object) -> tuple[object, ...]:

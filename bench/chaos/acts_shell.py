@@ -52,7 +52,7 @@ def change_accounts(world: World) -> None:
     for term, value, (command, *flags) in world.random.sample(changes, len(changes)):
         name = world.new_id("change")
         by_hand(world, orders.change(name, stays, term, value), "ledger", command, LEDGER, stays,
-                *flags, *(["--change-id", name] if orders.HAS_CHANGE_IDS else []))
+                *flags, "--change-id", name)
     world.operator.must("ledger", "close", LEDGER, leaves)
     world.crowd.note(leaves, Outcome(terms={(leaves, "state"): "closed"}))
 

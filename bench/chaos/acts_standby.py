@@ -4,7 +4,6 @@ import grpc
 
 import audit
 import cluster
-import commands
 import flotilla
 import orders
 from flotilla.v1 import ledger_pb2 as pb
@@ -145,9 +144,6 @@ def require_new_client_served(world: World) -> None:
 @act("standby promote")
 def drill(world: World) -> None:
     pair = world.pair
-    if not commands.has_flag("standby promote", "drill"):  # an earlier release
-        world.operator.once("standby", "promote", "--help")
-        return
     source = ["--from", pair.backup.url] if world.random.random() < 0.5 else []
     world.operator.must("standby", "promote", "--drill", *source, at=pair.second)
     Rule.ADVICE.eventually("the drill takes writes", pair.second.takes_writes)

@@ -6,7 +6,6 @@ from collections.abc import Iterable
 from typing import Any
 
 import books
-import card_orders
 import flotilla
 import reports
 from orders import COUNTERS, LEDGER, Order, Outcome
@@ -32,10 +31,8 @@ def after_act(world: World) -> None:
         held_amounts(ledger, accounts.values(), told)
         counters(db, told)
         entries(world, "the feed", statements_of_feed(world))
-        if card_orders.ARE_KNOWN:
-            reports.transfers(world)
-    if card_orders.ARE_KNOWN:
-        reports.of_one_moment(world)
+        reports.transfers(world)
+    reports.of_one_moment(world)
     all_run(world)
 
 

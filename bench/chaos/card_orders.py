@@ -1,10 +1,8 @@
-"""The orders that release 0.5.0 lacks: adjusted, partly posted, forced and chosen payments."""
+"""The orders of cards: adjusted, partly posted, forced and chosen payments."""
 
 import flotilla
 from flotilla import Client, Legs
 from orders import HOLD_S, LEDGER, SELLER, Order, Outcome, booked, sale
-
-ARE_KNOWN = hasattr(flotilla.Ledger, "adjust")
 
 
 def promo_of(customer: str) -> str:

@@ -30,7 +30,6 @@ import acts_repair  # noqa: E402, F401
 import acts_shell  # noqa: E402, F401
 import acts_standby  # noqa: E402, F401
 import audit  # noqa: E402
-import commands  # noqa: E402
 import demos  # noqa: E402
 import habits  # noqa: E402
 import risks  # noqa: E402
@@ -56,8 +55,7 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
 
 
 def choose_acts(seed: int, count: int) -> list[str]:
-    """Among those whose commands the program has."""
-    names = [name for name in sorted(ACTS) if ACTS[name].commands <= commands.of_program()]
+    names = sorted(ACTS)
     return random.Random(seed).choices(names, [ACTS[name].weight for name in names], k=count)
 
 

@@ -32,8 +32,6 @@ class Customer:
                 yield from habit()
 
     def card_habits(self) -> list[Callable[[], Iterator[Order]]]:
-        if not card_orders.ARE_KNOWN:
-            return []
         return [self.stay, self.tip, self.clear_late, self.use_promo, self.dispute]
 
     def amount(self) -> int:
@@ -80,8 +78,7 @@ class Customer:
     def freeze(self) -> Iterator[Order]:
         yield orders.change(next(self.ids), self.name, "state", "frozen")
         yield from self.pay()
-        if card_orders.ARE_KNOWN:
-            yield card_orders.forced_transfer(next(self.ids), orders.sale(self.name, self.amount()))
+        yield card_orders.forced_transfer(next(self.ids), orders.sale(self.name, self.amount()))
         yield orders.change(next(self.ids), self.name, "state", "open")
 
     def change_floor(self) -> Iterator[Order]:

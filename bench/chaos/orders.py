@@ -1,7 +1,6 @@
 """The requests of clients. Each has an id, and may be sent any number of times."""
 
 import dataclasses
-import inspect
 import time
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -14,7 +13,6 @@ PREFIX = f"@ledger:{LEDGER}/"
 COUNTERS = "count/"
 SALES, RESERVED, SEATS = (COUNTERS + name for name in ("sales", "reserved", "seats"))
 HOLD_S = 24 * 3600
-HAS_CHANGE_IDS = "change_id" in inspect.signature(flotilla.AsyncLedger.freeze).parameters
 
 
 @dataclasses.dataclass
@@ -96,17 +94,15 @@ def refund(id: str, of: str) -> Order:
 
 
 def change(id: str, account: str, term: str, value: Any) -> Order:
-    """Of the account's "state" or "floor". Release 0.5.0 has no ids for changes."""
-    named: dict[str, Any] = {"change_id": id} if HAS_CHANGE_IDS else {}
-
+    """Of the account's "state" or "floor"."""
     def send(db: Client) -> Outcome:
         ledger = db.ledger(LEDGER)
         if term == "floor":
-            made = ledger.update(account, floor=value, **named)
+            made = ledger.update(account, floor=value, change_id=id)
         else:
-            made = (ledger.freeze if value == "frozen" else ledger.unfreeze)(account, **named)
+            made = (ledger.freeze if value == "frozen" else ledger.unfreeze)(account, change_id=id)
         return Outcome(replayed=made.replayed, terms={(account, term): value})
-    return Order(id, send, is_repeatable=HAS_CHANGE_IDS)
+    return Order(id, send)
 
 
 def reservation(id: str, amount: int, scope: str | None = None) -> Order:
