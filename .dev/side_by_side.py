@@ -116,9 +116,7 @@ def take_reports(log):
 def begin(test, slot, wrapper, options):
     share = len(PORTS) // options.jobs
     ports = PORTS[slot * share:(slot + 1) * share]
-    name = pathlib.Path(test.name).name
-    if sum(pathlib.Path(other).name == name for other in options.tests) > 1:
-        name = f"{pathlib.Path(test.name).parent.name}-{name}"
+    name = "-".join(pathlib.Path(test.name).parts[-2:])  # folders have namesakes
     log = options.logs / f"{name}.log"
     take_reports(log)  # of a run that was interrupted
     command = ["setpriv", "--pdeathsig", "TERM", "timeout", "--kill-after=10",
