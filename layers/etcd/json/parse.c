@@ -30,11 +30,14 @@ static bool quote_numbers(struct slice rest, struct buf *out) {
 }
 
 static cJSON *parse_tree(struct slice text, struct buf *error) {
-    const struct slice zero = SLICE_LITERAL("\\u0000"); /* cJSON would cut a string short */
+    /* cJSON would cut a string short at either fault. */
+    const enum json_escapes escapes = json_check_escapes(text, false);
     struct buf quoted = {0};
     cJSON *tree = NULL;
-    if (memchr(text.data, 0, text.len) || memmem(text.data, text.len, zero.data, zero.len)) {
+    if (memchr(text.data, 0, text.len) || escapes == JSON_ESCAPES_ZERO) {
         buf_printf(error, "the request contains a NUL; encode keys and values in base64");
+    } else if (escapes == JSON_ESCAPES_BROKEN) {
+        buf_printf(error, "the request is not valid JSON: \\u needs four hexadecimal digits");
     } else if (!quote_numbers(text, &quoted)) {
         buf_printf(error, "the request has more than %d values or %d levels; split it",
                    ETCD_JSON_VALUES_MAX, ETCD_JSON_DEPTH_MAX);

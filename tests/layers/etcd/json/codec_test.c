@@ -42,12 +42,19 @@ Test(etcd_json, random_puts_survive_a_round_trip) {
     }
 }
 
+Test(etcd_json, an_escaped_backslash_begins_no_escape) {
+    struct buf text = {0};
+    buf_printf(&text, "{\"new\": \"\\\\u0000\", \"lease\": 1}");
+    expect_wire(&text, SLICE_LITERAL("\x18\x01"));
+}
+
 /* A mistake must not turn into another key or lease. */
 Test(etcd_json, mistakes_are_refused_by_name) {
     static const char *const cases[][2] = {
         {"{\"key\": \"foo\"}", "key must be a string in base64"},
         {"{\"key\": \"Y=Q=\"}", "base64"},
         {"{\"key\": \"YWJj\\u0000\"}", "NUL"},
+        {"{\"key\": \"YWJj\\uZZZZ\"}", "four hexadecimal digits"},
         {"{\"lease\": 9223372036854775808}", "lease must be an integer"},
         {"{\"lease\": 1.5}", "integer"},
         {"{\"lease\": 1.2834567890123e+14}", "all its digits"},
