@@ -210,8 +210,6 @@ uint32_t txn_command_anchor_op(const struct txn_command *command);
 /* Whether its anchor is a key that it inserts, and no scope. */
 bool txn_command_inserts(const struct txn_command *command);
 bool txn_command_has_escrow(const struct txn_command *command);
-/* The newest feature that a replica needs to decode it. */
-enum feature txn_command_feature(const struct txn_command *command);
 /* It has a tracked put or a COMPARE guard. */
 bool txn_command_uses_meta(const struct txn_command *command);
 

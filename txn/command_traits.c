@@ -1,9 +1,5 @@
-/* What follows from a decoded command: its span, its anchor, and the feature that it needs. */
+/* What follows from a decoded command: its span, its anchor, and what it uses. */
 #include "txn/command.h"
-
-#include "txn/group/group.h"
-#include "txn/locks/fence.h"
-#include "txn/safeguards.h"
 
 static void widen(struct slice key, struct slice *first, struct slice *last) {
     if (slice_compare(key, *first) < 0) *first = key;
@@ -60,47 +56,6 @@ bool txn_command_has_escrow(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++)
         if (command->ops[i].escrow) return true;
     return false;
-}
-
-static bool serves_holds(const struct txn_command *command) {
-    for (uint32_t i = 0; i < command->op_count; i++)
-        if (command->ops[i].needs_key) return true;
-    for (uint32_t i = 0; i < command->guard_count; i++)
-        if (command->guards[i].presumed) return true;
-    return command->fingerprint != 0;
-}
-
-/* The newest features come first. */
-enum feature txn_command_feature(const struct txn_command *command) {
-    const struct txn_part *part = command->part;
-    enum feature of_ops = txn_ops_feature(command->ops, command->op_count);
-    if (part && part->members > 0 && txn_guards_are_of_attempts(command))
-        return FEATURE_GROUPED_ATTEMPTS;
-    if (part && part->members > 0 && txn_command_uses_meta(command)) return FEATURE_EXPIRING_KEYS;
-    if (of_ops == FEATURE_BLIND_DELETES || of_ops == FEATURE_EXPIRING_KEYS) return of_ops;
-    if (txn_command_consents(command)) return FEATURE_SAFEGUARDS;
-    if (part && part->members > 0 && txn_shares_have_large_members(part))
-        return FEATURE_LARGE_MEMBERS;
-    if (of_ops != FEATURE_PLAIN_WRITES) return of_ops;
-    if (command->knows_wide) return FEATURE_LEDGERS;
-    if (part &&
-        (txn_group_is_large(part->members) || txn_decision_needs_large_groups(part->decision)))
-        return FEATURE_LARGE_GROUPS;
-    if (command->short_keys) return FEATURE_SHORT_KEYS;
-    if (serves_holds(command)) return FEATURE_HOLD_STATES;
-    if (txn_command_raises_fence(command)) return FEATURE_FENCES;
-    if (part && part->members > 0 && (command->guard_count > 0 || command->reserved))
-        return FEATURE_GUARDED_GROUPS;
-    if (command->reserved || command->short_lived || txn_command_uses_meta(command))
-        return FEATURE_LEASES;
-    if (part && (part->phase == TXN_HEARTBEATS || txn_part_is_of_group(part) || part->early))
-        return FEATURE_SHARED_STEPS;
-    if (txn_command_is_attempt(command) ||
-        (part && command->guard_count + command->op_count > TXN_COMMAND_PARTS_MAX))
-        return FEATURE_ATTEMPTS;
-    if (part && part->phase >= TXN_HEARTBEAT) return FEATURE_HEARTBEATS;
-    if (part && part->budgeted) return FEATURE_WORK_BUDGETS;
-    return part || txn_command_has_escrow(command) ? FEATURE_TRANSACTIONS : FEATURE_PLAIN_WRITES;
 }
 
 bool txn_command_uses_meta(const struct txn_command *command) {

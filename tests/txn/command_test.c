@@ -50,9 +50,6 @@ Test(txn_command, reads_back_what_it_writes) {
     cr_assert_eq(decoded.ops[3].delta, INT64_MIN);
     cr_assert(decoded.ops[4].number == INT64_MIN && txn_op_has_result(&decoded.ops[4]));
     cr_assert(decoded.ops[5].kind == TXN_OP_MIN && txn_op_has_result(&decoded.ops[5]));
-    decoded.short_keys = true;
-    cr_assert_eq(txn_command_feature(&decoded), FEATURE_MAX_AND_MIN);
-    decoded.short_keys = false;
     txn_command_encode(&again, &decoded);
     cr_assert(slice_equal(slice_from_buf(&encoded), slice_from_buf(&again)));
     buf_done(&encoded);
@@ -80,7 +77,6 @@ Test(txn_command, keeps_the_mark_of_bookkeeping_on_its_operations) {
             cr_assert_eq(decoded.ops[i].kind, build.command.ops[i].kind);
             cr_assert(decoded.ops[i].is_bookkeeping == (i == marked) && !decoded.ops[i].is_scope);
         }
-        cr_assert_eq(txn_command_feature(&decoded), FEATURE_ACCOUNTS);
         buf_done(&encoded);
         arena_done(&arena);
     }

@@ -217,9 +217,6 @@ Test(txn_group, any_excerpt_says_what_its_decision_says) {
              member += 1 + prng_below(&prng, 1 + round))
             shares[count++] = (struct txn_share){.member = (uint16_t)member};
         struct slice bytes = excerpt_of(&group, shares, count);
-        cr_assert(txn_decision_needs_large_groups(bytes));
-        cr_assert_eq(txn_decision_needs_large_groups(group.decided),
-                     members > TXN_PART_MEMBERS_MAX);
         cr_assert_eq(txn_decision_decode(bytes, 5000, &range.arena, &excerpt), STATUS_OK);
         cr_assert_eq(txn_decision_decode(group.decided, 5000, &range.arena, &whole), STATUS_OK);
         for (uint32_t member = 0, at = 0; member <= members; member++) {

@@ -179,7 +179,7 @@ Test(txn_short_form, command_keeps_its_meaning_and_its_fingerprint) {
         struct slice after = encoded(build.command, true);
         cr_assert_eq(txn_command_decode(after, &arena, &decoded), STATUS_OK);
         cr_assert_eq(txn_command_walk(after, &ts), STATUS_OK);
-        cr_assert(decoded.short_keys && txn_command_feature(&decoded) == FEATURE_SHORT_KEYS);
+        cr_assert(decoded.short_keys);
         cr_assert(slice_equal(encoded(decoded, false), before));
         cr_assert_not(txn_fold_shortens(after));
         cr_assert_eq(txn_command_long_bytes(&decoded), before.len);

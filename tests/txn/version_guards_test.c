@@ -143,8 +143,6 @@ Test(txn_version_guards, a_guarded_deletion_of_a_value_reads_nothing) {
     cr_assert_eq(txn_apply_round_seeks(range.apply), 0);
     range_end_round(&range);
     cr_assert_null(range_value(&range, names[3]));
-    op.has_consent = true;
-    cr_assert_eq(txn_command_feature(&command), FEATURE_BLIND_DELETES);
 }
 
 /* Replicas that end their rounds elsewhere must write the same rows, even if the sender is wrong.

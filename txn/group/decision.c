@@ -222,17 +222,6 @@ enum status txn_decision_decode(struct slice bytes, uint64_t commit_ts, struct a
     return STATUS_OK;
 }
 
-bool txn_decision_needs_large_groups(struct slice bytes) {
-    if (txn_decision_is_excerpt(bytes)) return true;
-    if (bytes.len <= (size_t)TXN_PART_MEMBERS_MAX * OUTCOME_BYTES_MIN) return false;
-    struct decoder in = decoder_make(bytes);
-    struct txn_decision decision = {0};
-    struct arena arena = {0};
-    decode_whole(&in, &arena, &decision);
-    arena_done(&arena);
-    return txn_group_is_large(decision.members);
-}
-
 static int compare_members(const void *a, const void *b) {
     return *(const uint16_t *)a - *(const uint16_t *)b;
 }

@@ -134,8 +134,6 @@ bool txn_share_next(struct decoder *in, uint32_t members, struct txn_share *ret_
 bool txn_shares_are_sound(const struct txn_command *command);
 /* Whether one of them has this request id. */
 bool txn_shares_have_request(const struct txn_part *part, struct slice request_id);
-/* Whether one of them has a position that needs FEATURE_LARGE_MEMBERS. */
-bool txn_shares_have_large_members(const struct txn_part *part);
 
 void txn_member_verdict_encode(struct buf *out, const struct txn_member_verdict *verdict);
 /* False: there is no more, or `in` has failed. */
@@ -151,8 +149,6 @@ void txn_excerpt_encode(struct buf *out, const struct txn_decision *decision,
 /* Or an excerpt. DONE outcomes get their timestamps, from the group's `commit_ts`. CORRUPTION. */
 enum status txn_decision_decode(struct slice bytes, uint64_t commit_ts, struct arena *arena,
                                 struct txn_decision *ret_decision) MUST_CHECK;
-bool txn_decision_needs_large_groups(
-    struct slice bytes); /* the feature, for a replica to read it */
 /* NULL: it does not speak of that member. */
 const struct txn_outcome *txn_decision_on(const struct txn_decision *decision, uint32_t member);
 

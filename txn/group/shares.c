@@ -168,11 +168,3 @@ bool txn_shares_have_request(const struct txn_part *part, struct slice request_i
         if (slice_equal(share.request_id, request_id)) return true;
     return false;
 }
-
-bool txn_shares_have_large_members(const struct txn_part *part) {
-    struct decoder in = decoder_make(part->shares);
-    struct txn_share share;
-    while (txn_share_next(&in, part->members, &share))
-        if (has_high_positions(&share)) return true;
-    return false;
-}
