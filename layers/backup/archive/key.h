@@ -6,7 +6,6 @@
 #include "base/status.h"
 
 #define BACKUP_KEY_BYTES 32
-#define BACKUP_KEY_FILE_BYTES_MAX 4096
 #define BACKUP_KEY_FILE_HELP                                                                       \
     "a key file holds 32 random bytes in hex or base64; for a new backup, make one with `openssl " \
     "rand -hex 32`"

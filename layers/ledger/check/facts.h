@@ -50,10 +50,4 @@ static inline txn_amount ledger_wrapping_add(txn_amount a, txn_amount b) {
     return sum;
 }
 
-static inline txn_amount ledger_wrapping_subtract(txn_amount a, txn_amount b) {
-    txn_amount difference;
-    (void)__builtin_sub_overflow(a, b, &difference); /* it wraps */
-    return difference;
-}
-
 #endif
