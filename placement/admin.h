@@ -68,8 +68,7 @@ struct placement_admin_request {
      * drained although others are; a user gets a retired name, or leaves none behind. */
     bool force;
     /* The fingerprint of what the asker saw (state/fingerprint.h); 0: any. A rule, labels, a
-     * setting or limits that have changed since are not replaced: the answer is EXISTS. From
-     * cluster version 10: older members refuse a request that has it. */
+     * setting or limits that have changed since are not replaced: the answer is EXISTS. */
     uint64_t if_unchanged;
 };
 

@@ -30,7 +30,7 @@ enum range_maintenance_kind {
     RANGE_MAINTAIN_RECOVER, /* range_id, floor and all behind it: one step (unsafe_recovery.c) */
     RANGE_MAINTAIN_CREATE,  /* start, end, floor: an empty range, unless this node has such keys */
     RANGE_MAINTAIN_DISCARD, /* range_id, span_version: deletes a replica that has no majority */
-    /* From cluster version 8 on. All have the prefix in `start`. */
+    /* All have the prefix in `start`. */
     RANGE_MAINTAIN_ERASE_LIST,
     RANGE_MAINTAIN_ERASE_TIDY,   /* every worker does a part of gc/tidy.c */
     RANGE_MAINTAIN_ERASE_SEARCH, /* check_id, erase_ts: begins one (storage/erase.h) */
@@ -38,7 +38,7 @@ enum range_maintenance_kind {
     RANGE_MAINTAIN_ERASE_RESULT, /* check_id */
     /* floor: the ranges that are recovered with it refuse bookkeeping, until a request
      * with the floor 0, until the setting ledger-bar takes over, or for RANGE_BAR_US. Nothing is
-     * stored. Release 0.6.0 cannot read it. */
+     * stored. */
     RANGE_MAINTAIN_BAR_BOOKKEEPING,
 };
 

@@ -38,8 +38,7 @@ enum range_import_answer {
 struct range_import {
     uint64_t begun_ts; /* from the oracle, after the cluster was closed; no row is above it */
     bool seals;        /* raises the range's safe point to `begun_ts` */
-    /* The seal also makes `begun_ts` the range's `history_ts`. The leader sets this, from
-     * cluster version 7 on. */
+    /* The seal also makes `begun_ts` the range's `history_ts`. The leader sets this. */
     bool begins_history;
     /* Not 0: one of several processes that share the restore. Without rows, a table or a seal, it
      * claims the range. */
