@@ -45,11 +45,6 @@ class Side:
         return f"{self.system}, {self.form}{identity}, {self.in_flight or 'best'}"
 
 
-def previous(in_flight: int = 64) -> Side:
-    """Release 0.4.0 has no scopes."""
-    return Side("previous", identity="key", in_flight=in_flight)
-
-
 @dataclasses.dataclass(frozen=True)
 class Floor:
     name: str
@@ -69,12 +64,13 @@ DEEP = Side(in_flight=4096)
 BATCHES = [
     (Setup(64), [
         Floor("payment-cpu-4096", "CPU time of a payment in 64 ranges, 4,096 in flight, against "
-              "the last release", "server_cpu_us", Bounds(), DEEP, previous(4096)),
+              "the last release", "server_cpu_us", Bounds(), DEEP,
+              Side("previous", in_flight=4096)),
         Floor("payment-guard", "CPU time with a guard on a flag, against none, 4,096 in flight",
               "server_cpu_us", at_most(1.25, 1.1), Side(form="guarded", in_flight=4096), DEEP)]),
     (Setup(64), [
         Floor("payment-cpu-64", "CPU time of a payment in 64 ranges, against the last release",
-              "server_cpu_us", Bounds(), Side(), previous()),
+              "server_cpu_us", Bounds(), Side(), Side("previous")),
         Floor("payment-hold", "CPU time of a hold and its confirmation, in payments",
               "server_cpu_us", at_most(2.5, 2), Side(form="hold", identity="key", one_server=True),
               Side())]),
@@ -91,7 +87,7 @@ BATCHES = [
               "timestamps", at_most(40, 8), DEEP)]),
     (Setup(), [
         Floor("payment-history", "Payments among the history, against the last release",
-              "per_s", Bounds(more_is_better=True), Side(), previous())]),
+              "per_s", Bounds(more_is_better=True), Side(), Side("previous"))]),
     (Setup(slow=True), [
         Floor("payment-postgresql", "Payments among the history, against PostgreSQL, slower syncs",
               "per_s", at_least(2.5, 4), Side(), Side("postgresql", identity="key", in_flight=0))]),
