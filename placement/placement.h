@@ -154,10 +154,8 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
  * the leader's counts over them are a second or two old, and it leaves most out of `ranges`. */
 void placement_driver_summary(struct placement_driver *driver, uint64_t now_us,
                               struct placement_status *ret_status);
-/* Either as lines of text for the operator, and as one line of JSON for programs (layout in
- * status_print.c). */
+/* As lines of text for the operator. */
 void placement_status_print(const struct placement_status *status, struct buf *out);
-void placement_status_print_json(const struct placement_status *status, struct buf *out);
 /* One sentence naming the leader, for NOT_LEADER answers; borrowed until the next call. */
 struct slice placement_driver_not_leader_text(struct placement_driver *driver);
 /* Where the leading member is; empty: not known. Borrowed until the next call. */

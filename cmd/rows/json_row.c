@@ -14,10 +14,6 @@
 #define ONE_OBJECT "each line must be one JSON object"
 #define NAME_SHOWN_BYTES 40u
 
-void json_row_append(struct buf *out, struct slice key, struct slice value, bool hex) {
-    json_row_append_with_version(out, key, value, 0, hex);
-}
-
 void json_row_append_with_version(struct buf *out, struct slice key, struct slice value,
                                   uint64_t version, bool hex) {
     cJSON *object = json_object();

@@ -38,7 +38,6 @@ struct json_row {
 };
 
 /* With the line's end. `hex`: text is written in hexadecimal, too. */
-void json_row_append(struct buf *out, struct slice key, struct slice value, bool hex);
 void json_row_append_with_version(struct buf *out, struct slice key, struct slice value,
                                   uint64_t version, bool hex);
 /* Replaces what `row` holds. It takes nothing that it would have to guess at, and nothing beyond

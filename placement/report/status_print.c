@@ -400,7 +400,3 @@ cJSON *placement_status_json(const struct placement_status *status) {
         placement_status_add_node(status, &status->nodes[i], nodes);
     return object;
 }
-
-void placement_status_print_json(const struct placement_status *status, struct buf *out) {
-    json_print_take(out, placement_status_json(status));
-}

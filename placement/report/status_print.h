@@ -6,7 +6,7 @@
 #include "placement/messages.h"
 #include "placement/report/holds.h"
 
-/* What placement_status_print_json prints. The caller deletes it. */
+/* The status for programs. The caller deletes it. */
 cJSON *placement_status_json(const struct placement_status *status);
 
 /* The nodes of a status as a table, and what stands in their way. */

@@ -433,7 +433,8 @@ static void draw_export(uint64_t seed, struct buf *export, struct buf *rows) {
     for (uint64_t count = prng_below(&prng, 4); count > 0; count--) {
         draw_text(&prng, 1, &key);
         draw_text(&prng, 0, &value);
-        json_row_append(export, slice_from_buf(&key), slice_from_buf(&value), count == 2);
+        json_row_append_with_version(export, slice_from_buf(&key), slice_from_buf(&value), 0,
+                                     count == 2);
         export_tally_add(&tally, slice_from_buf(&key), slice_from_buf(&value));
         append_row(rows, slice_from_buf(&key), slice_from_buf(&value));
     }

@@ -8,7 +8,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void check_round_trip(struct slice key, struct slice value) {
     struct buf line = {0}, error = {0};
     struct json_row row = {0};
-    json_row_append(&line, key, value, false);
+    json_row_append_with_version(&line, key, value, 0, false);
     line.len--;
     ASSERT(!memchr(line.data, '\n', line.len));
     ASSERT(json_row_parse(slice_from_buf(&line), &row, &error) == STATUS_OK);

@@ -1,6 +1,7 @@
 /* What a cluster with many ranges is asked again and again costs no walk over all of them. */
 #include <criterion/criterion.h>
 
+#include "placement/report/status_print.h"
 #include "tests/placement/harness/calls.h"
 
 #define RANGES 40U
@@ -11,9 +12,9 @@ static void assert_same_json(const struct placement_status *summary) {
     struct buf quick = {0};
     struct buf exact = {0};
     struct placement_status status;
-    placement_status_print_json(summary, &quick);
+    json_print_take(&quick, placement_status_json(summary));
     placement_driver_status(driver, group.now_us, &status);
-    placement_status_print_json(&status, &exact);
+    json_print_take(&exact, placement_status_json(&status));
     cr_assert_str_eq(buf_text(&quick), buf_text(&exact));
     buf_done(&quick);
     buf_done(&exact);

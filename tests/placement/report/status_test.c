@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "placement/report/stalls.h"
+#include "placement/report/status_print.h"
 #include "tests/placement/harness/group.h"
 
 static struct group group;
@@ -78,7 +79,7 @@ static void expect_printed(const char *in_text, const char *in_json) {
     status.nodes++;
     status.node_count = 1;
     placement_status_print(&status, &text);
-    placement_status_print_json(&status, &json);
+    json_print_take(&json, placement_status_json(&status));
     buf_append_byte(&text, 0);
     buf_append_byte(&json, 0);
     cr_assert(strstr((char *)text.data, in_text), "%s", (char *)text.data);
