@@ -4,15 +4,13 @@
  *   SIGNAL := load (bits 0 to 23) and tenant (bits 24 to 55) ‖ 0x80 (bits 56 to 63), as a u64
  *
  * It is the body of a request SIGNAL, in which a load of 0 only asks. The node replies only if it
- * has a fresh signal of a lighter tenant. In cluster version 6 it is the call id of a GET for
- * RANGE_SIGNAL_RANGE_ID instead, and of the reply NO_RANGE. */
+ * has a fresh signal of a lighter tenant. */
 #ifndef FLOTILLA_RANGE_PROTOCOL_CONGESTION_H
 #define FLOTILLA_RANGE_PROTOCOL_CONGESTION_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define RANGE_SIGNAL_RANGE_ID UINT64_MAX
 #define RANGE_SIGNAL_LOAD_MAX 0xffffffU
 #define RANGE_SIGNAL_MARK 0x80U
 /* The reply to any request SIGNAL while writes wait for the node's disk, and not for each other. */
@@ -30,10 +28,6 @@ struct range_signal {
 static inline uint64_t range_signal_pack(struct range_signal signal) {
     uint32_t load = signal.load < RANGE_SIGNAL_LOAD_MAX ? signal.load : RANGE_SIGNAL_LOAD_MAX;
     return (uint64_t)RANGE_SIGNAL_MARK << 56 | (uint64_t)signal.tenant << 24 | load;
-}
-
-static inline bool range_signal_is_packed(uint64_t word) {
-    return word >> 56 == RANGE_SIGNAL_MARK;
 }
 
 static inline struct range_signal range_signal_unpack(uint64_t word) {

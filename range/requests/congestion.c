@@ -10,10 +10,7 @@ static void tell(struct range_worker *worker, struct range_client *client,
                  const struct range_request *request, uint64_t signal) {
     const struct range_reply reply = {
         .call_id = request->call_id, .kind = RANGE_SIGNAL, .signal = signal};
-    if (request->kind == RANGE_SIGNAL)
-        range_client_reply(worker, client, &reply);
-    else
-        range_refuse(worker, client, signal, RANGE_REPLY_NO_RANGE);
+    range_client_reply(worker, client, &reply);
 }
 
 static uint64_t signal_age_us(const struct range_worker *worker) {
@@ -28,12 +25,9 @@ bool range_is_congested(const struct range_worker *worker) {
 
 bool range_congestion_take(struct range_worker *worker, struct range_client *client,
                            const struct range_request *request) {
+    if (request->kind != RANGE_SIGNAL) return false;
     struct range_store *store = worker->store;
-    bool is_get = request->kind != RANGE_SIGNAL;
-    uint64_t signal = is_get ? request->call_id : request->signal;
-    if (is_get && (request->range_id != RANGE_SIGNAL_RANGE_ID || !range_signal_is_packed(signal)))
-        return false;
-    signal = range_signal_pack(range_signal_unpack(signal)); /* it may be told as a call id */
+    uint64_t signal = range_signal_pack(range_signal_unpack(request->signal)); /* sets the mark */
     uint64_t kept = atomic_load(&store->signal);
     bool replaces = range_signal_replaces(range_signal_unpack(signal), range_signal_unpack(kept),
                                           signal_age_us(worker));
@@ -41,7 +35,7 @@ bool range_congestion_take(struct range_worker *worker, struct range_client *cli
         atomic_store(&store->signal, signal);
         atomic_store(&store->signal_us, worker->now_us);
     }
-    if (!is_get && range_overload_node_waits_for_disk(worker))
+    if (range_overload_node_waits_for_disk(worker))
         tell(worker, client, request, RANGE_SIGNAL_SLOW_DISK);
     else if (!replaces && range_is_congested(worker))
         tell(worker, client, request, kept);
