@@ -75,17 +75,14 @@ static inline bool txn_add_takes(const struct txn_op *add, txn_amount amount) {
 /* What an operation has beside its key. A DELTA comes with its bounds. */
 enum txn_operand { TXN_OPERAND_NONE, TXN_OPERAND_VALUE, TXN_OPERAND_DELTA, TXN_OPERAND_NUMBER };
 
-_Static_assert(FEATURE_PLAIN_WRITES == 0, "a row that names no feature needs none");
-
 struct txn_op_traits {
     const char *name; /* NULL: there is no such kind */
     enum txn_operand operand;
-    bool reads;           /* its outcome tells about the key's value */
-    bool inserts;         /* it succeeds once per key, which becomes its command's anchor */
-    bool tracks;          /* it may be `tracked`, and otherwise does not look at the key */
-    bool computes;        /* it makes a new number of the key's number, and returns that */
-    bool adds;            /* it may be an `escrow`, and a hold can undo it */
-    enum feature feature; /* that it needs */
+    bool reads;    /* its outcome tells about the key's value */
+    bool inserts;  /* it succeeds once per key, which becomes its command's anchor */
+    bool tracks;   /* it may be `tracked`, and otherwise does not look at the key */
+    bool computes; /* it makes a new number of the key's number, and returns that */
+    bool adds;     /* it may be an `escrow`, and a hold can undo it */
 };
 
 static inline const struct txn_op_traits *txn_op_traits(enum txn_op_kind kind) {
@@ -94,10 +91,8 @@ static inline const struct txn_op_traits *txn_op_traits(enum txn_op_kind kind) {
         [TXN_OP_DELETE] = {"delete", TXN_OPERAND_NONE, .reads = false},
         [TXN_OP_INSERT] = {"insert", TXN_OPERAND_VALUE, .reads = true, .inserts = true},
         [TXN_OP_ADD] = {"add", TXN_OPERAND_DELTA, .reads = true, .computes = true, .adds = true},
-        [TXN_OP_MAX] = {"max", TXN_OPERAND_NUMBER, .reads = true, .computes = true,
-                        .feature = FEATURE_MAX_AND_MIN},
-        [TXN_OP_MIN] = {"min", TXN_OPERAND_NUMBER, .reads = true, .computes = true,
-                        .feature = FEATURE_MAX_AND_MIN},
+        [TXN_OP_MAX] = {"max", TXN_OPERAND_NUMBER, .reads = true, .computes = true},
+        [TXN_OP_MIN] = {"min", TXN_OPERAND_NUMBER, .reads = true, .computes = true},
     };
     return &rows[(unsigned)kind < TXN_OP_KINDS_END ? kind : 0];
 }
@@ -108,23 +103,6 @@ static inline bool txn_op_has_result(const struct txn_op *op) {
 
 static inline bool txn_op_has_add_options(const struct txn_op *op) {
     return op->must_exist || op->wide || op->journal;
-}
-
-/* The newest feature that one of them needs for its kind, or for its options. */
-static inline enum feature txn_ops_feature(const struct txn_op *ops, uint32_t count) {
-    enum feature newest = FEATURE_PLAIN_WRITES;
-    for (uint32_t i = 0; i < count; i++) {
-        if (ops[i].has_value) return FEATURE_BLIND_DELETES;
-        if (ops[i].ttl_ms > 0 || (ops[i].tracked && ops[i].kind == TXN_OP_INSERT))
-            return FEATURE_EXPIRING_KEYS;
-        if (ops[i].is_scope) return FEATURE_SCOPED_KEYS;
-        if (ops[i].is_bookkeeping) return FEATURE_ACCOUNTS;
-        enum feature feature =
-            txn_op_has_add_options(&ops[i]) ? FEATURE_LEDGERS : txn_op_traits(ops[i].kind)->feature;
-        if (feature != newest && feature_version(feature) > feature_version(newest))
-            newest = feature;
-    }
-    return newest;
 }
 
 static inline bool txn_ops_have_ttl(const struct txn_op *ops, uint32_t count) {
