@@ -235,12 +235,17 @@ static void ended(void *ctx, uint64_t id, bool commits) {
 
 /* Of the rows with that outcome. Empty: there is nothing to warn of. */
 static const char *lock_warning(const struct activity_command *command, enum outcome outcome) {
+    const char *warning = "";
     for (size_t i = 0; i < command->count; i++) {
         const struct row *row = command->rows[i];
-        if (row->outcome == outcome && row->activity.kind == RPC_ACTIVITY_HELD_LOCK)
+        if (row->outcome != outcome) continue;
+        if (row->activity.kind == RPC_ACTIVITY_HELD_LOCK)
             return "a program whose held-lock is ended loses the lock";
+        if (row->activity.kind == RPC_ACTIVITY_WATCH)
+            warning = "a holder with a client or server of 0.5.0 or older is listed as a watch, "
+                      "and loses the lock with it";
     }
-    return "";
+    return warning;
 }
 
 /* A transaction may renew its locks at one server, and commit at another. So all are asked before

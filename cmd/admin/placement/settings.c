@@ -176,6 +176,13 @@ static int assign(struct admin_session *session, const struct assignment *assign
                              "only the lists `levels` and `paused` have parts: leave --keep out");
         return CMD_USAGE;
     }
+    /* An attempt to turn them off is a usage error. */
+    if (slice_equal(assignment->key, SLICE_LITERAL(SETTING_SAFEGUARDS)) &&
+        placement_settings_check(assignment->key, slice_from_buf(&assignment->value),
+                                 &asker->text) != STATUS_OK) {
+        common_complain(asker->command, &asker->text);
+        return CMD_USAGE;
+    }
     const struct admin_replacer replacer = {amends_pauses ? prepare_pauses : prepare_setting,
                                             assignment, options->replacing, options->shared.json};
     const int exit_code = admin_replace(asker, &replacer);
