@@ -164,13 +164,12 @@ class Safeguards(unittest.TestCase):
 
     def test_nothing_turns_them_off(self) -> None:
         self.servers.admin("settings", "set", "safeguards", "on")
-        for expected, words in (
-                (1, ["admin", "settings", "set", "safeguards", "off", "--yes", "--placement",
-                     self.servers.placement_address]),
-                (2, ["placement", "--no-safeguards", "--data-dir", self.servers.path("unused"),
-                     "--listen", f"127.0.0.1:{cluster.free_port()}"])):
+        for words in (["admin", "settings", "set", "safeguards", "off", "--yes", "--placement",
+                       self.servers.placement_address],
+                      ["placement", "--no-safeguards", "--data-dir", self.servers.path("unused"),
+                       "--listen", f"127.0.0.1:{cluster.free_port()}"]):
             code, _, error = cluster.run(words)
-            self.assertEqual((code, "always on" in error), (expected, True), error)
+            self.assertEqual((code, "always on" in error), (2, True), error)
         self.servers.admin("settings", "set", "safeguards", "")
         self.servers.nodes[0].kill()
         self.servers.nodes[0].start()
