@@ -60,6 +60,9 @@ def safeguards(options: Any) -> Iterator[str]:
 
         restart(servers, options.release)
         db.write(add(ROW, 1))
+        code, _, err = cluster.run(["admin", "settings", "set", "safeguards", "off", "--yes",
+                                    "--placement", servers.placement_address])
+        assert code == 2, f"the new command has turned them off at the release: {err}"
         yield "the release goes on with its own setting"
 
         restart(servers, new)

@@ -176,7 +176,7 @@ static int assign(struct admin_session *session, const struct assignment *assign
                              "only the lists `levels` and `paused` have parts: leave --keep out");
         return CMD_USAGE;
     }
-    /* An attempt to turn them off is a usage error. */
+    /* A member of 0.7.0 would turn them off. */
     if (slice_equal(assignment->key, SLICE_LITERAL(SETTING_SAFEGUARDS)) &&
         placement_settings_check(assignment->key, slice_from_buf(&assignment->value),
                                  &asker->text) != STATUS_OK) {
