@@ -60,11 +60,11 @@ class Continued:
             assert stored_rows(empty) == rows
             timers.settle(empty, self.opened)
 
-    def expect_closed_to_the_release(self):
+    def expect_closed_to_the_release(self, primary):
         """Its agent runs during the promotion, and is then started again."""
-        backup = Backup(self.c.path("followed"))
+        backup = Backup(primary.path("followed"))
         with commands_of(self.old):
-            agent = backup.agent(self.c, "--continuous", "--interval", "100ms")
+            agent = backup.agent(primary, "--continuous", "--interval", "100ms")
         with cluster.Cluster(nodes=1, ranges=1, secure=False) as c, contextlib.ExitStack() as stack:
             standby = Standby(c, backup)
             follower = standby.follower()
@@ -100,5 +100,8 @@ class Continued:
             timers.settle(c, self.opened)
             yield "after finalizing, the backup of both binaries restores, and the holds settle"
 
-            self.expect_closed_to_the_release()
+        with commands_of(self.old):
+            primary = cluster.Cluster(nodes=1, ranges=1, secure=False)
+        with primary:
+            self.expect_closed_to_the_release(primary)
             yield "the release's agent adds nothing to a backup that a promotion has closed"

@@ -22,7 +22,8 @@ def upgrade(servers: Any) -> None:
 
 
 def restart(job: Any) -> None:
-    job.kill()
+    if job.running():
+        job.kill()
     job.program = cluster.BIN
     job.launch()
 
@@ -80,7 +81,9 @@ def pair(options: Any) -> Iterator[str]:
             for router in sites.west.admin("upgrade", "status")["routers"]), PATIENCE_S, 0.2)
         finalize(sites.west, refusal="standby's follower")
         finalize(sites.west, "--allow-old-routers")
-        sites.expect_refusal()
+        assert sites.follower.wait(PATIENCE_S) != 0, "the old follower goes on"
+        assert "too old for cluster version" in sites.follower.log(), sites.follower.tail()
+        finalize(sites.east, refusal="finalize it first")
         restart(sites.follower)
         finalize(sites.east)
         sites.expect_following()
