@@ -15,6 +15,11 @@
 #define CLUSTER_VERSION_OLDEST 10U   /* placement migrates an older cluster before it serves */
 #define CLUSTER_VERSION_NEWEST 11U
 
+/* What a command or a router says of a cluster below CLUSTER_VERSION_OLDEST. */
+#define CLUSTER_TOO_OLD                                                           \
+    "the cluster is too old for this program: upgrade its servers, and finalize " \
+    "(docs/upgrading.md)"
+
 /* Enumerator, first cluster version, and what a refusal calls it. */
 #define FEATURES(X)                                                                        \
     X(PLAIN_WRITES, 1, "writes within one range")                                          \

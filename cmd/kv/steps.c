@@ -26,5 +26,8 @@ int kv_ask_facts(struct kv_session *session, const char *command,
                              timeout_us(session), &error, ret_facts);
     if (status != STATUS_OK) common_complain(command, &error);
     buf_done(&error);
-    return status == STATUS_OK ? CMD_OK : CMD_UNAVAILABLE;
+    if (status != STATUS_OK) return CMD_UNAVAILABLE;
+    if (ret_facts->version >= CLUSTER_VERSION_OLDEST) return CMD_OK;
+    common_complain_text(command, CLUSTER_TOO_OLD);
+    return CMD_FAILED;
 }

@@ -150,6 +150,10 @@ kv_lease_from_proto(struct arena *arena, const Flotilla__V1__LeaseResponse *in, 
                                        .resume_id = in->resume_id,
                                        .steps_skipped = in->steps_skipped,
                                        .refused_key = rpc_slice_from_bytes(in->refused_key)};
+    if (in->n_list > 0 && in->more && in->resume_id == 0) {
+        buf_printf(error, CLUSTER_TOO_OLD);
+        return NULL;
+    }
     if ((unsigned)in->state <= LEASE_HOLD_UNKNOWN) answer->state = (enum lease_hold_state)in->state;
     if (!read_lease(arena, in->lease, &answer->lease, error)) return NULL;
     answer->keys = ARENA_NEW_ARRAY(arena, struct slice, in->n_keys);

@@ -70,8 +70,7 @@ static bool take_page(struct router_runtime *runtime, enum status status, struct
                       const struct placement_client_map *map) {
     if (status == STATUS_OK && map->born && map->cluster_version < CLUSTER_VERSION_OLDEST) {
         status = STATUS_UNSUPPORTED;
-        text = SLICE_LITERAL("the cluster is too old for this program: upgrade its servers, and "
-                             "finalize (docs/upgrading.md)");
+        text = SLICE_LITERAL(CLUSTER_TOO_OLD);
     }
     buf_assign(&runtime->failure, status == STATUS_OK ? SLICE_EMPTY : text);
     runtime->denied = status == STATUS_MISMATCH;

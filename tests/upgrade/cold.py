@@ -57,6 +57,13 @@ def cold(options: Any) -> Iterator[str]:
             assert version_of(c) == OLD_VERSION
             yield "a new member and a new node refuse to start, and the old ones go on"
 
+            for command in (["admin", "erase", "--prefix", "k", "--placement", c.placement_address],
+                            ["ledger", "pause", "shop", "--router", c.router_address]):
+                with commands_of(new):
+                    code, _, err = cluster.run(command)
+                assert code == 1 and "the cluster is too old" in err, (command, code, err)
+            yield "new commands refuse the old cluster"
+
             stop(c.members[2])
             stop(c.nodes[2])
             put(c, "missed")

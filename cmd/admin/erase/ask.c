@@ -95,6 +95,10 @@ static bool begin(struct maintenance *session, struct range_eraser_config config
     struct control_reply list = {0};
     if (!list_holds(session, holds, &list)) return false;
     buf_clear(&session->error);
+    if (list.facts.cluster_version < CLUSTER_VERSION_OLDEST) {
+        buf_printf(&session->error, CLUSTER_TOO_OLD);
+        return false;
+    }
     if (config.ts > list.facts.now_ts) {
         buf_printf(&session->error, "--as-of is in the cluster's future; give an earlier moment");
         return false;

@@ -166,8 +166,10 @@ static int inspect_load(struct import_job *job) {
 }
 
 static int prepare_load(struct import_job *job) {
+    struct kv_cluster_facts facts;
     bool is_new = true;
-    int exit_code = await_other_load(job);
+    int exit_code = kv_ask_facts(job->session->kv, job->session->command, &facts);
+    if (exit_code == CMD_OK) exit_code = await_other_load(job);
     if (exit_code != CMD_OK || job->as_of == 0) return exit_code;
     if (job->stopped_load == 0) exit_code = check_is_new(job->session, &is_new);
     if (exit_code == CMD_OK && is_new) exit_code = make_load(job);
