@@ -7,7 +7,8 @@
 #ifndef FLOTILLA_BASE_CONTROL_SETTINGS_H
 #define FLOTILLA_BASE_CONTROL_SETTINGS_H
 
-#include "base/control/features.h"
+#include "base/slice.h"
+#include "base/status.h"
 
 #define SETTING_LEVELS_MAX 4U
 #define SETTING_YEAR_MS (UINT64_C(365) * 86400 * 1000)

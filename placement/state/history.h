@@ -10,7 +10,6 @@
 #define FLOTILLA_PLACEMENT_STATE_HISTORY_H
 
 #include "base/control/control.h"
-#include "base/control/features.h"
 #include "placement/state/reopenings.h"
 #include "placement/state/versions.h"
 

@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/containers/arena.h"
-#include "base/control/features.h"
 #include "txn/number.h"
 
 /* Stored. A command's bytes use 5 to 8 and 11 to 15 for variants (command.c). */

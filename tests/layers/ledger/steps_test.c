@@ -2,7 +2,6 @@
  */
 #include <criterion/criterion.h>
 
-#include "base/control/features.h"
 #include "tests/layers/ledger/calls.h"
 #include "tests/layers/ledger/snapshot.h"
 
