@@ -45,16 +45,16 @@ enum status line_reader_begin(struct line_reader *reader, struct buf *error) {
     if (advice) return refuse(error, advice);
     reader->has_utf8_mark = line_without_mark(start).len < start.len;
     if (!encoding && !reader->has_utf8_mark) encoding = reader->encoding;
-    if (encoding) {
-        reader->converter = encoding_converter_new(encoding, error);
-        if (!reader->converter) return STATUS_INVALID;
-        const bool was_utf8 = json_is_text(start);
-        reader->pending.len = 0;
-        take_input(reader, start.len);
-        reader->looks_like_utf8 = was_utf8 && reader->pending.len > start.len;
-    }
     reader->has_begun = true;
-    return STATUS_OK;
+    if (!encoding) return STATUS_OK;
+    reader->converter = encoding_converter_new(encoding, error);
+    if (!reader->converter) return STATUS_INVALID;
+    const bool was_utf8 = json_is_text(start);
+    reader->pending.len = 0;
+    take_input(reader, start.len);
+    if (!was_utf8 || reader->pending.len <= start.len) return STATUS_OK;
+    return refuse(error, "it is valid UTF-8, whose letters --encoding would garble; leave out the "
+                         "flag, or if the flag is right, convert the file with `iconv`");
 }
 
 enum status line_reader_read_ahead(struct line_reader *reader, struct buf *error) {
@@ -117,9 +117,12 @@ static enum status check_first_line(struct slice line, bool has_end, struct buf 
 /* UTF-16 can pass for UTF-8 with zero bytes, so the first line must have none. */
 static enum status check_utf8(const struct line_reader *reader, struct slice line,
                               struct buf *error) {
-    if (!reader->checks_utf8 || reader->converter ||
-        (reader->taken_bytes < ENCODING_START_BYTES ? json_is_text(line) : encoding_is_utf8(line)))
-        return STATUS_OK;
+    if (!reader->checks_utf8) return STATUS_OK;
+    if (reader->taken_bytes < ENCODING_START_BYTES && line.len > 0 &&
+        memchr(line.data, 0, line.len))
+        return refuse(error, "it has zero bytes; for UTF-16 without a byte order mark, give "
+                             "--encoding utf-16le or --encoding utf-16be");
+    if (reader->converter || encoding_is_utf8(line)) return STATUS_OK;
     return refuse(error, reader->has_utf8_mark
                              ? "it is not UTF-8, although the file's byte order mark says so; "
                                "correct the line, or remove the mark and give --encoding"

@@ -28,7 +28,6 @@ struct line_reader {
     size_t searched;      /* in `pending`: no line ends between `start` and this */
     bool has_begun, ended;
     bool has_utf8_mark;
-    bool looks_like_utf8; /* although `encoding` names another, which alters the text */
     /* Owned, or NULL. With one, the fields above hold and count the converted text. */
     struct encoding_converter *converter;
     bool is_garbled; /* it has ended at bytes that cannot be converted */

@@ -61,9 +61,6 @@ static bool awaits_header(const struct row_reader *reader) {
 static enum status read_start(struct row_reader *reader, struct buf *error) {
     struct line_reader *lines = &reader->lines;
     enum status status = line_reader_begin(lines, error);
-    if (lines->looks_like_utf8)
-        (void)snprintf(reader->table.notice, sizeof(reader->table.notice),
-                       "the text looks like UTF-8; if it is, import it again without --encoding");
     while (status == STATUS_OK && !lines->ended && awaits_header(reader))
         status = line_reader_read_ahead(lines, error);
     return status;

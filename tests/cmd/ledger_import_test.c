@@ -249,7 +249,9 @@ Test(ledger_import, takes_the_encoding_from_the_mark_or_the_flag_and_guesses_non
     reads_bytes((struct import_reader_options){0}, slice_from_buf(&wide), "2 2024-01-02 é b 5|");
     reads_bytes(western, slice_from_buf(&wide), "2 2024-01-02 é b 5|");
     const struct slice unmarked = slice_make(wide.data + 2, wide.len - 2);
-    reads_bytes((struct import_reader_options){0}, unmarked, "line 1: it is not UTF-8");
+    reads_bytes((struct import_reader_options){0}, unmarked, "line 1: it has zero bytes");
+    reads_bytes((struct import_reader_options){.encoding = "windows-1252"}, unmarked,
+                "line 1: it has zero bytes");
     reads_bytes((struct import_reader_options){.encoding = "utf-16le"}, unmarked,
                 "2 2024-01-02 é b 5|");
     buf_done(&wide);

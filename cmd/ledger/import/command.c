@@ -258,9 +258,6 @@ static int open_input(struct import_job *job, const struct import_reader_options
         return CMD_UNAVAILABLE;
     }
     if (status == STATUS_OK) status = import_reader_open(&job->reader, *fd, reading, &error);
-    if (job->reader.lines.looks_like_utf8)
-        common_complain_text(job->session->command,
-                             "%s looks like UTF-8; if it is, leave out --encoding", job->name);
     if (status == STATUS_NOT_FOUND) buf_printf(&error, "it is empty");
     if (status != STATUS_OK) return import_job_fail_take(job, &error);
     buf_done(&error);

@@ -173,11 +173,12 @@ class InputFiles(unittest.TestCase):
         self.good("import", "--encoding", "windows-1252", "--from-line", "4", stdin=western)
         self.assertEqual(self.good("get", "western/b").decode(), "5 €\n")
 
-    def test_a_doubtful_encoding_is_named(self):
+    def test_utf8_is_not_garbled_by_another_encoding(self):
         table = "key,value\ndoubt,é\n".encode()
-        for encoding, code, warns in ("cp1252", 0, True), ("utf-8", 0, False), ("ansi", 2, False):
-            got, _, err = self.dev.run("import", "--overwrite", "--encoding", encoding, stdin=table)
-            self.assertEqual((got, "looks like UTF-8" in err), (code, warns), err)
+        for encoding, code, named in ("cp1252", 1, True), ("utf-8", 0, False), ("ansi", 2, False):
+            got, _, err = self.dev.run("import", "--encoding", encoding, stdin=table)
+            self.assertEqual((got, "is valid UTF-8" in err), (code, named), err)
+        self.assertEqual(self.good("get", "doubt").decode(), "é\n")
 
     def test_an_encoding_that_is_configured_for_ledgers_alters_no_keys(self):
         config = self.saved("client.yaml", b"encoding: windows-1252\n")
