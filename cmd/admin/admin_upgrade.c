@@ -95,7 +95,11 @@ static int ask(struct admin_asker *asker, enum placement_admin_what what,
         common_complain(asker->command, &asker->text);
         return CMD_FAILED;
     }
-    if (admin_number(asker->json, "newest_version") < CLUSTER_VERSION_NEWEST)
+    if (admin_number(asker->json, "cluster_version") < CLUSTER_VERSION_OLDEST)
+        common_complain_text(asker->command,
+                             "this program's servers do not run beside these: go through a "
+                             "finalized 0.7.0, or stop all servers first (docs/upgrading.md)");
+    else if (admin_number(asker->json, "newest_version") < CLUSTER_VERSION_NEWEST)
         common_complain_text(asker->command,
                              "this program supports cluster version %u, but the leading member of "
                              "placement does not; to get there, upgrade the servers first",

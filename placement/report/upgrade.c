@@ -199,8 +199,10 @@ void placement_upgrade_print(const struct placement_upgrade *upgrade, struct buf
         buf_printf(lines, "\n");
     }
     if (is_ready(upgrade))
-        buf_printf(lines, "ready for `flotilla admin upgrade finalize`; until then, every process "
-                          "can go back to the old binary\n");
+        buf_printf(lines,
+                   "ready for `flotilla admin upgrade finalize`; until then, every process "
+                   "can go back to a binary of cluster version %u\n",
+                   upgrade->cluster_version);
     else if (!is_finalized(upgrade) && !are_servers_ready(upgrade))
         buf_printf(lines,
                    "not ready: every node and member must run the new binary and be heard\n");
