@@ -174,7 +174,8 @@ static const char *check_signs(const struct survey *survey) {
         return "some amounts are marked as credits, and others have no mark; say what those are "
                "with --unmarked debit or --unmarked credit";
     if (may_lack_signs(survey))
-        return "no amount is negative; if a column tells debits from credits, name it with "
+        return "no amount is negative in the rows that count; if a column tells debits from "
+               "credits, name it with "
                "--direction-column, and otherwise give --unmarked debit or --unmarked credit";
     return NULL;
 }
