@@ -88,10 +88,6 @@ static uint32_t whole_slots(uint64_t bytes) {
     return (uint32_t)(bytes - bytes % sizeof(struct slot));
 }
 
-struct txn_cache *txn_cache_new(size_t bytes_max) {
-    return txn_cache_new_borrowing(bytes_max, 0);
-}
-
 struct txn_cache *txn_cache_new_borrowing(size_t bytes_max, size_t loan_bytes_max) {
     if (bytes_max == 0) bytes_max = TXN_CACHE_BYTES_DEFAULT;
     ASSERT_CMP(bytes_max, >=, TXN_CACHE_BYTES_MIN);

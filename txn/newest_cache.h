@@ -40,9 +40,8 @@ struct txn_cached {
 bool txn_cached_from(const struct mvcc_version *version, struct txn_cached *ret_cached);
 
 /* It takes memory as it fills, up to `bytes_max`; 0: the default. A small share of that is the
- * table of last writes. */
-struct txn_cache *txn_cache_new(size_t bytes_max);
-/* One that may also borrow up to `loan_bytes_max`, in steps of half its own size. */
+ * table of last writes. It may also borrow up to `loan_bytes_max`, in steps of half its own size.
+ */
 struct txn_cache *txn_cache_new_borrowing(size_t bytes_max, size_t loan_bytes_max);
 void txn_cache_free(struct txn_cache *cache);
 size_t txn_cache_bytes(const struct txn_cache *cache);

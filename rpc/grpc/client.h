@@ -101,12 +101,11 @@ struct rpc_link_config {
  * Each change of state is logged once, with its reason. No event before this returns. */
 struct rpc_link *rpc_link_new(struct rpc_loop *loop, const struct rpc_link_config *config,
                               const struct rpc_link_events *events, void *ctx);
-/* No event comes after this has been called. rpc_link_send must not be called any more. */
+/* No event comes after this has been called. rpc_link_send_parts must not be called any more. */
 void rpc_link_free(struct rpc_link *link);
 /* Any thread. UNAVAILABLE: down. BUSY, TOO_LARGE: as rpc_stream_send. */
 enum status rpc_link_send_parts(struct rpc_link *link, const struct slice *parts,
                                 size_t part_count) MUST_CHECK;
-enum status rpc_link_send(struct rpc_link *link, struct slice message) MUST_CHECK;
 bool rpc_link_up(const struct rpc_link *link); /* any thread */
 /* Of the process that took the present stream; 0: none is up. */
 uint64_t rpc_link_peer_incarnation(const struct rpc_link *link);

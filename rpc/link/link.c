@@ -296,10 +296,6 @@ enum status rpc_link_send_parts(struct rpc_link *link, const struct slice *parts
     return status;
 }
 
-enum status rpc_link_send(struct rpc_link *link, struct slice message) {
-    return rpc_link_send_parts(link, &message, 1);
-}
-
 bool rpc_link_up(const struct rpc_link *link) {
     struct rpc_stream *stream = get_current((struct rpc_link *)link); /* Only the lock changes. */
     rpc_stream_unref(stream);

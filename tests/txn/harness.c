@@ -76,7 +76,7 @@ void range_init(struct range_under_test *range) {
     range->engine = memory_engine_new();
     range->batch = storage_batch_new(range->engine);
     range->locks = txn_locks_new();
-    range->cache = txn_cache_new(0);
+    range->cache = txn_cache_new_borrowing(0, 0);
     range->apply = txn_apply_new(range->engine, range->locks, range->cache);
     arena_init(&range->arena, 0);
 }

@@ -70,7 +70,7 @@ Test(newest_cache, answers_only_with_the_newest_version) {
         prng_init(&prng, seed);
         name_keys(keys, &prng);
         const size_t bytes = TXN_CACHE_BYTES_MIN + prng_below(&prng, 4096);
-        struct txn_cache *cache = txn_cache_new(bytes);
+        struct txn_cache *cache = txn_cache_new_borrowing(bytes, 0);
         unsigned known = 0;
         for (uint64_t ts = 1; ts <= 2000; ts++) {
             write_key(cache, &keys[prng_below(&prng, KEYS)], ts, &prng);
@@ -108,7 +108,7 @@ static bool use_account(struct txn_cache *cache, unsigned account) {
 /* docs/sizing.md relies on it. */
 Test(newest_cache, holds_an_account_for_every_167_bytes) {
     const size_t count = 50000;
-    struct txn_cache *cache = txn_cache_new(count * 167);
+    struct txn_cache *cache = txn_cache_new_borrowing(count * 167, 0);
     cr_assert_eq(txn_cache_bytes(cache), 0);
     size_t hits = 0;
     for (unsigned i = 0; i < 2 * count; i++)
@@ -119,7 +119,7 @@ Test(newest_cache, holds_an_account_for_every_167_bytes) {
 }
 
 Test(newest_cache, a_hot_account_outlasts_cold_ones) {
-    struct txn_cache *cache = txn_cache_new(0);
+    struct txn_cache *cache = txn_cache_new_borrowing(0, 0);
     unsigned misses = 0;
     for (unsigned i = 1; i < 20000; i++) {
         misses += !use_account(cache, 0);
@@ -130,7 +130,7 @@ Test(newest_cache, a_hot_account_outlasts_cold_ones) {
 }
 
 Test(txn_cache_of_reserved_keys, tells_a_reserved_key_from_its_name) {
-    struct txn_cache *cache = txn_cache_new(0);
+    struct txn_cache *cache = txn_cache_new_borrowing(0, 0);
     struct arena arena = {0};
     const struct txn_cache_key name = {SLICE_LITERAL("name"), 1};
     const struct txn_cache_key key = {txn_reserved_key(&arena, name.user_key), 1};
@@ -144,7 +144,7 @@ Test(txn_cache_of_reserved_keys, tells_a_reserved_key_from_its_name) {
 
 Test(newest_cache, keeps_what_fits) {
     static const uint8_t bytes[TXN_CACHE_KEY_BYTES_MAX + 1];
-    struct txn_cache *cache = txn_cache_new(TXN_CACHE_BYTES_MIN);
+    struct txn_cache *cache = txn_cache_new_borrowing(TXN_CACHE_BYTES_MIN, 0);
     struct txn_cached got;
     cr_assert(txn_cached_from(&(struct mvcc_version){0, MVCC_DELETE}, &got));
     cr_assert_not(txn_cached_from(&(struct mvcc_version){5, MVCC_DELETE}, &got));

@@ -179,11 +179,6 @@ void backup_archive_claim_for(struct backup_archive *archive, const struct backu
     backup_archive_load(archive, try_claim);
 }
 
-void backup_archive_claim(struct backup_archive *archive, uint64_t cluster_id, backup_done_cb *cb,
-                          void *ctx) {
-    backup_archive_claim_for(archive, &(struct backup_claim){cluster_id}, cb, ctx);
-}
-
 /* The name reveals no key of an encrypted backup, whose id is secret. */
 void backup_archive_reserve(struct backup_archive *archive, struct slice task, backup_object_cb *cb,
                             void *ctx) {

@@ -63,11 +63,6 @@ const char *backup_archive_damage(struct backup_archive *archive);
 /* Whether the backup may have had a newer moment before that damage. */
 bool backup_archive_may_hide_newer(const struct backup_archive *archive);
 
-/* Opens the backup, or creates it, and becomes its only writer by storing a manifest. No earlier
- * writer can append after that, so only now does the catalog say for certain what is left to do. */
-void backup_archive_claim(struct backup_archive *archive, uint64_t cluster_id, backup_done_cb *cb,
-                          void *ctx);
-
 struct backup_claim {
     uint64_t cluster_id;
     /* Not 0: for a full copy. If one is unfinished, the catalog keeps that one's `full_ts`. */
@@ -78,7 +73,9 @@ struct backup_claim {
     uint64_t refused_ts; /* the shared copy at this timestamp cannot be finished */
 };
 
-/* The same with more to say. A later claim fences all writers that share this one. */
+/* Opens the backup, or creates it, and becomes its only writer by storing a manifest. No earlier
+ * writer can append after that, so only now does the catalog say for certain what is left to do.
+ * A later claim fences all writers that share this one. */
 void backup_archive_claim_for(struct backup_archive *archive, const struct backup_claim *asked,
                               backup_done_cb *cb, void *ctx);
 /* Takes a task among the writers of a claim: OK for the first that names it, EXISTS for the others.

@@ -219,8 +219,3 @@ void backup_archive_plan_intact(struct backup_archive *archive, uint64_t at_ts,
     backup_archive_begin(archive, (struct backup_operation){cb, ctx, planning, planning_done});
     backup_archive_load(archive, on_loaded);
 }
-
-void backup_archive_plan(struct backup_archive *archive, uint64_t at_ts,
-                         struct backup_plan *ret_plan, backup_done_cb *cb, void *ctx) {
-    backup_archive_plan_intact(archive, at_ts, NULL, ret_plan, cb, ctx);
-}

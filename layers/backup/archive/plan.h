@@ -13,20 +13,16 @@ struct backup_plan {
     struct arena keys;
 };
 
-/* Reads the manifests that an open archive has for `at_ts`, and checks the coverage against them.
- * NOT_FOUND if the moment is not restorable. `ret_plan` is filled just before a callback with OK.
- */
-void backup_archive_plan(struct backup_archive *archive, uint64_t at_ts,
-                         struct backup_plan *ret_plan, backup_done_cb *cb, void *ctx);
-
 struct backup_plan_check {
     struct slice begin, end;    /* only pieces with such keys are read; an empty `end` is no end */
     struct backup_verify found; /* without `manifests` and `spared_ts` */
 };
 
-/* The same, but it also reads every byte of the plan's pieces, and plans around damaged ones.
- * CORRUPTION if the intact ones do not give the moment. `check` is borrowed until the callback;
- * with NULL, no piece is read. */
+/* Reads the manifests that an open archive has for `at_ts`, and checks the coverage against them.
+ * NOT_FOUND if the moment is not restorable. `ret_plan` is filled just before a callback with OK.
+ *
+ * With `check`, which is borrowed until the callback, it also reads every byte of the plan's
+ * pieces, and plans around damaged ones. CORRUPTION if the intact ones do not give the moment. */
 void backup_archive_plan_intact(struct backup_archive *archive, uint64_t at_ts,
                                 struct backup_plan_check *check, struct backup_plan *ret_plan,
                                 backup_done_cb *cb, void *ctx);

@@ -16,7 +16,7 @@ static uint64_t evaluate_twice(const struct txn_command *command, struct slice e
     struct storage_engine *engine = memory_engine_new();
     struct storage_batch *batch = storage_batch_new(engine);
     struct txn_locks *locks = txn_locks_new();
-    struct txn_cache *cache = txn_cache_new(0);
+    struct txn_cache *cache = txn_cache_new_borrowing(0, 0);
     struct txn_apply *apply = txn_apply_new(engine, locks, cache);
     struct txn_span everything = {0};
     struct txn_outcome outcome;

@@ -475,7 +475,7 @@ void fake_init(struct fake *fake, uint64_t seed) {
     fake->engine = memory_engine_new();
     fake->batch = storage_batch_new(fake->engine);
     fake->locks = txn_locks_new();
-    fake->cache = txn_cache_new(0);
+    fake->cache = txn_cache_new_borrowing(0, 0);
     fake->apply = txn_apply_new(fake->engine, fake->locks, fake->cache);
     fake_new_router(fake);
 }

@@ -32,7 +32,7 @@ static void *work(void *ctx) {
 }
 
 Test(newest_cache, workers_that_evict_each_other_see_only_the_newest_versions) {
-    struct txn_cache *cache = txn_cache_new(4096);
+    struct txn_cache *cache = txn_cache_new_borrowing(4096, 0);
     struct worker own = {cache};
     struct worker other = {cache};
     pthread_t thread;

@@ -78,14 +78,19 @@ Test(rpc_link, comes_up_however_slow_the_handshake_is) {
     slow_port_free(moved);
 }
 
+static enum status send_text(struct rpc_link *link, const char *text) {
+    const struct slice message = slice_from_text(text);
+    return rpc_link_send_parts(link, &message, 1);
+}
+
 /* The plainest link. */
 Test(rpc_link, comes_up_and_carries_messages) {
     struct link_state state = {0};
     struct rpc_link *link = open_link(child.address, &self_identity, 2, &state);
-    cr_assert_eq(rpc_link_send(link, SLICE_LITERAL("early")), STATUS_UNAVAILABLE);
+    cr_assert_eq(send_text(link, "early"), STATUS_UNAVAILABLE);
     ECHO_WAIT(loop, state.ups == 1);
     cr_assert(rpc_link_up(link));
-    cr_assert_eq(rpc_link_send(link, SLICE_LITERAL("ahoy")), STATUS_OK);
+    cr_assert_eq(send_text(link, "ahoy"), STATUS_OK);
     ECHO_WAIT(loop, state.messages == 1);
     rpc_link_free(link);
 }
@@ -99,11 +104,11 @@ Test(rpc_link, survives_a_killed_and_restarted_peer) {
     for (uint64_t round = 1; round <= 3; round++) {
         echo_child_kill(&child);
         ECHO_WAIT(loop, state.downs == round);
-        cr_assert_eq(rpc_link_send(link, SLICE_LITERAL("lost")), STATUS_UNAVAILABLE);
+        cr_assert_eq(send_text(link, "lost"), STATUS_UNAVAILABLE);
         turn(round * 100000);
         echo_child_start(&child, child.port, &peer_identity);
         ECHO_WAIT(loop, state.ups == round + 1);
-        cr_assert_eq(rpc_link_send(link, SLICE_LITERAL("again")), STATUS_OK);
+        cr_assert_eq(send_text(link, "again"), STATUS_OK);
         ECHO_WAIT(loop, state.messages == round);
     }
     rpc_link_free(link);
@@ -162,7 +167,7 @@ Test(rpc_link, follows_a_new_address) {
     rpc_link_set_address(link, second.address);
     ECHO_WAIT(loop, state.ups == 2 && state.downs == 1);
     echo_child_kill(&child);
-    cr_assert_eq(rpc_link_send(link, SLICE_LITERAL("ahoy")), STATUS_OK);
+    cr_assert_eq(send_text(link, "ahoy"), STATUS_OK);
     ECHO_WAIT(loop, state.messages == 1);
     rpc_link_free(link);
     echo_child_kill(&second);

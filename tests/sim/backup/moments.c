@@ -180,7 +180,7 @@ static void judge_copy(struct judge *judge, const struct agents_copy *copy,
 static struct backup_name draw_piece(struct judge *judge, uint64_t at_ts) {
     struct backup_plan plan = {0};
     struct backup_name name = {""};
-    backup_archive_plan(judge->archive, at_ts, &plan, on_done, judge);
+    backup_archive_plan_intact(judge->archive, at_ts, NULL, &plan, on_done, judge);
     await_answer(judge);
     for (int i = 0; i < 2 && plan.piece_count > 0; i++) {
         const struct backup_piece *piece =

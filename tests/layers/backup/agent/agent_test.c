@@ -127,7 +127,7 @@ static void expect_restorable(uint64_t ts) {
     uint64_t found[SOURCE_KEYS] = {0}, written[SOURCE_KEYS] = {0};
     backup_archive_open(archive, expect_ok, NULL);
     settle(copy);
-    backup_archive_plan(archive, ts, &plan, expect_ok, NULL);
+    backup_archive_plan_intact(archive, ts, NULL, &plan, expect_ok, NULL);
     settle(copy);
     for (size_t i = 0; i < plan.piece_count; i++)
         read_piece(copy, archive, &plan, &plan.pieces[i], found);

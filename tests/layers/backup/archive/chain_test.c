@@ -31,7 +31,8 @@ Test(backup_chain, of_two_claims_at_once_only_one_can_append) {
         struct backup_archive *rivals[] = {new_archive(), new_archive()};
         struct answer claims[2] = {0};
         for (int i = 0; i < 2; i++)
-            backup_archive_claim(rivals[i], CLUSTER_ID, on_answer, &claims[i]);
+            backup_archive_claim_for(rivals[i], &(struct backup_claim){CLUSTER_ID}, on_answer,
+                                     &claims[i]);
         for (int i = 0; i < 2; i++)
             wait_for(&claims[i]);
         int appended = 0;
@@ -45,7 +46,9 @@ Test(backup_chain, of_two_claims_at_once_only_one_can_append) {
 
 Test(backup_chain, refuses_another_cluster) {
     add(new_writer(), 0, 10);
-    cr_assert_eq(AWAIT(backup_archive_claim, new_archive(), CLUSTER_ID + 1), STATUS_MISMATCH);
+    cr_assert_eq(
+        AWAIT(backup_archive_claim_for, new_archive(), &(struct backup_claim){CLUSTER_ID + 1}),
+        STATUS_MISMATCH);
     expect_text(answer.error, "another cluster");
     cr_assert_eq(store->count, 3);
 }
@@ -66,7 +69,7 @@ Test(backup_chain, a_full_target_leaves_nothing_that_looks_complete) {
     cr_assert_eq(list_piece(writer, piece), STATUS_NO_SPACE);
     expect_windows("");
     store->faults.full = false;
-    MUST(backup_archive_claim, writer, CLUSTER_ID);
+    MUST(backup_archive_claim_for, writer, &(struct backup_claim){CLUSTER_ID});
     add(writer, 0, 20);
     expect_windows("20-20");
 }
@@ -93,7 +96,8 @@ Test(backup_chain, does_not_believe_a_summary_over_the_pieces) {
     add(writer, 30, 40);
     expect_windows("10-40");
     struct backup_plan plan;
-    cr_assert_eq(AWAIT(backup_archive_plan, new_archive(), 35, &plan), STATUS_CORRUPTION);
+    cr_assert_eq(AWAIT(backup_archive_plan_intact, new_archive(), 35, NULL, &plan),
+                 STATUS_CORRUPTION);
     cr_assert_eq(verify(), STATUS_CORRUPTION);
 }
 
@@ -110,7 +114,7 @@ Test(backup_chain, opens_a_long_chain_with_few_calls) {
 
 static void expect_placement(uint64_t ts, const char *expected) {
     struct backup_plan plan;
-    MUST(backup_archive_plan, new_archive(), ts, &plan);
+    MUST(backup_archive_plan_intact, new_archive(), ts, NULL, &plan);
     cr_assert_str_eq(buf_text(&plan.placement), expected);
     backup_plan_done(&plan);
 }
@@ -153,10 +157,10 @@ Test(backup_chain, a_moment_has_the_additions_to_placement_of_its_time) {
     const struct buf *last = memory_objects_find(store, backup_manifest_name(6).text);
     cr_assert_eq(last->data[8], 2, "a format that release 0.3.0 refuses");
     struct backup_plan plan;
-    MUST(backup_archive_plan, new_archive(), 10, &plan);
+    MUST(backup_archive_plan_intact, new_archive(), 10, NULL, &plan);
     cr_assert(slice_equal(slice_from_buf(&plan.placement), SLICE_LITERAL("users\0a")));
     backup_plan_done(&plan);
-    MUST(backup_archive_plan, new_archive(), 30, &plan);
+    MUST(backup_archive_plan_intact, new_archive(), 30, NULL, &plan);
     cr_assert(slice_equal(slice_from_buf(&plan.placement), SLICE_LITERAL("users\0a\0b\0c\0d")));
     backup_plan_done(&plan);
 }

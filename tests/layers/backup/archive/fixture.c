@@ -50,7 +50,7 @@ struct backup_archive *new_archive(void) {
 
 struct backup_archive *new_writer(void) {
     struct backup_archive *writer = new_archive();
-    MUST(backup_archive_claim, writer, CLUSTER_ID);
+    MUST(backup_archive_claim_for, writer, &(struct backup_claim){CLUSTER_ID});
     return writer;
 }
 

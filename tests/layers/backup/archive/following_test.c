@@ -137,7 +137,8 @@ Test(backup_following, a_closed_backup_stays_closed_through_a_prune) {
     cr_assert_eq(hand_over(planned), STATUS_OK);
     cr_assert_eq(list_piece(writer, (struct backup_piece){cover("", "", 10, 20)}), STATUS_LOCKED);
     cr_assert_gt(prune(10).manifests, 0);
-    cr_assert_eq(AWAIT(backup_archive_claim, new_archive(), CLUSTER_ID), STATUS_LOCKED);
+    cr_assert_eq(AWAIT(backup_archive_claim_for, new_archive(), &(struct backup_claim){CLUSTER_ID}),
+                 STATUS_LOCKED);
     cr_assert_eq(hand_over((struct backup_handover){.closed_by = STANDBY_ID + 1}), STATUS_LOCKED);
     const struct backup_handover kept = stored();
     cr_assert(kept.switch_id == 3 && kept.last_ts == 10 && kept.closed_by == STANDBY_ID);

@@ -184,7 +184,8 @@ static size_t objects_with(const char *text) {
 
 static void expect_refused(const struct backup_key *key, const char *why) {
     config.key = key;
-    cr_assert_eq(AWAIT(backup_archive_claim, new_archive(), CLUSTER_ID), STATUS_MISMATCH);
+    cr_assert_eq(AWAIT(backup_archive_claim_for, new_archive(), &(struct backup_claim){CLUSTER_ID}),
+                 STATUS_MISMATCH);
     expect_text(answer.error, why);
 }
 

@@ -69,7 +69,7 @@ static uint64_t check_moments(const struct model *model, uint64_t keep_ts) {
         if (listed || ts >= keep_ts) cr_assert_eq(listed, is_restorable(model, ts));
         if (is_restorable(model, ts)) newest = ts;
         struct backup_plan plan = {0};
-        cr_assert_eq(AWAIT(backup_archive_plan, archive, ts, &plan),
+        cr_assert_eq(AWAIT(backup_archive_plan_intact, archive, ts, NULL, &plan),
                      listed ? STATUS_OK : STATUS_NOT_FOUND, "%s", answer.error);
         for (size_t key = 0; listed && key < KEYS; key++)
             check_plan(&plan, slice_from_text(bounds[key]));

@@ -44,7 +44,7 @@ Test(backup_scale, a_copy_is_one_run_and_its_plan_has_every_piece) {
 
     struct backup_archive *reader = new_archive();
     struct backup_plan plan = {0};
-    MUST(backup_archive_plan, reader, 20, &plan);
+    MUST(backup_archive_plan_intact, reader, 20, NULL, &plan);
     cr_assert_eq(reader->catalog.run_count, 2);
     cr_assert_eq(reader->catalog.runs[1].pieces, PIECES);
     cr_assert_eq(reader->catalog.runs[1].bytes, UINT64_C(1) << 40);
