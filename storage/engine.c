@@ -286,8 +286,3 @@ const char *storage_family_name(enum storage_family family) {
     ASSERT_CMP(family, <, STORAGE_FAMILY_COUNT);
     return names[family];
 }
-
-bool storage_span_contains(const struct storage_span *span, struct slice key) {
-    return slice_compare(span->begin, key) <= 0 &&
-           (span->end.len == 0 || slice_compare(key, span->end) < 0);
-}

@@ -130,7 +130,4 @@ struct storage_ops {
  * on disk and never change. */
 const char *storage_family_name(enum storage_family family);
 
-/* [begin, end) with an empty end meaning no end. */
-bool storage_span_contains(const struct storage_span *span, struct slice key);
-
 #endif

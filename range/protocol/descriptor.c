@@ -87,24 +87,6 @@ bool range_replica_stays_voter(const struct range_replica_ref *replica) {
     return replica->role == RANGE_VOTER || replica->role == RANGE_VOTER_INCOMING;
 }
 
-static bool replica_equal(const struct range_replica_ref *a, const struct range_replica_ref *b) {
-    return a->replica_id == b->replica_id && a->node_id == b->node_id && a->role == b->role;
-}
-
-bool range_descriptor_equal(const struct range_descriptor *a, const struct range_descriptor *b) {
-    if (a->range_id != b->range_id || a->epoch.conf_version != b->epoch.conf_version ||
-        a->epoch.span_version != b->epoch.span_version)
-        return false;
-    if (!slice_equal(slice_from_buf(&a->start), slice_from_buf(&b->start))) return false;
-    if (!slice_equal(slice_from_buf(&a->end), slice_from_buf(&b->end))) return false;
-    if (a->joint != b->joint || a->next_replica_id != b->next_replica_id ||
-        a->replica_count != b->replica_count)
-        return false;
-    for (uint32_t i = 0; i < a->replica_count; i++)
-        if (!replica_equal(&a->replicas[i], &b->replicas[i])) return false;
-    return true;
-}
-
 static bool replica_is_sound(const struct range_descriptor *descriptor, uint32_t index) {
     const struct range_replica_ref *replica = &descriptor->replicas[index];
     uint32_t last_role = descriptor->joint ? RANGE_VOTER_DEMOTING : RANGE_LEARNER;

@@ -58,7 +58,6 @@ uint32_t range_descriptor_move_bits(uint32_t bits, const struct range_descriptor
                                     const struct range_descriptor *after);
 /* It will be a voter once no change is under way: leadership may go there. */
 bool range_replica_stays_voter(const struct range_replica_ref *replica);
-bool range_descriptor_equal(const struct range_descriptor *a, const struct range_descriptor *b);
 
 void range_descriptor_encode(struct buf *out, const struct range_descriptor *descriptor);
 /* Replaces ret; on failure ret is empty. Checks every field. CORRUPTION. */

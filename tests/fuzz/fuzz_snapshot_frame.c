@@ -3,6 +3,7 @@
  * same. */
 #include "base/assert.h"
 #include "range/formats/snapshot.h"
+#include "tests/range/harness/descriptor_equal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -249,7 +249,7 @@ bool memory_engine_peek_first(struct storage_engine *base, const struct storage_
     memory_lock(engine);
     const struct memory_node *node =
         memory_table_first_from(&engine->tables[span->family], span->begin);
-    for (; !version && node && storage_span_contains(span, memory_node_key(node));
+    for (; !version && node && memory_span_contains(span, memory_node_key(node));
          node = memory_table_next(node)) {
         version = memory_node_visible(node, engine->sequence);
         if (!version) continue;

@@ -65,7 +65,7 @@ static void check_added_in_spans(const struct memory_batch *added, const struct 
         bool inside = false;
         for (size_t j = 0; j < span_count && !inside; j++)
             inside = operation.family == (uint8_t)spans[j].family &&
-                     storage_span_contains(&spans[j], key);
+                     memory_span_contains(&spans[j], key);
         ASSERT(inside);
     }
 }

@@ -175,4 +175,10 @@ enum status memory_kept_install(struct storage_engine *base, struct storage_tabl
 void memory_kept_drop(struct storage_engine *base, struct storage_table table);
 void memory_kept_done(struct memory_engine *engine);
 
+/* [begin, end) with an empty end meaning no end. */
+static inline bool memory_span_contains(const struct storage_span *span, struct slice key) {
+    return slice_compare(span->begin, key) <= 0 &&
+           (span->end.len == 0 || slice_compare(key, span->end) < 0);
+}
+
 #endif

@@ -2,6 +2,7 @@
  * not. The bytes are spelled out, so a format that changes by accident shows as well. */
 #include "range/admin/internal.h"
 #include "range/worker/worker.h"
+#include "tests/range/harness/descriptor_equal.h"
 #include "tests/range/harness/script.h"
 
 #define U64(number) number, 0, 0, 0, 0, 0, 0, 0

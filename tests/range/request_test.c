@@ -4,6 +4,7 @@
 #include "base/prng.h"
 #include "range/formats/record.h"
 #include "range/protocol/request.h"
+#include "tests/range/harness/descriptor_equal.h"
 
 static struct slice text(const char *literal) {
     return slice_from_text(literal);

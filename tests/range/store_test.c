@@ -7,6 +7,7 @@
 #include "range/limits.h"
 #include "range/metrics.h"
 #include "tests/range/harness/cluster.h"
+#include "tests/range/harness/descriptor_equal.h"
 
 #define SECOND 1000000u
 

@@ -2,6 +2,7 @@
  * same bytes; what was not leaves nothing behind. */
 #include "base/assert.h"
 #include "range/protocol/descriptor.h"
+#include "tests/range/harness/descriptor_equal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,6 +5,7 @@
 #include "raft/membership/configuration.h"
 #include "range/admin/internal.h"
 #include "range/formats/record.h"
+#include "tests/range/harness/descriptor_equal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

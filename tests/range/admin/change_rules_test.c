@@ -4,6 +4,7 @@
 #include "raft/message_codec.h"
 #include "range/repair/internal.h"
 #include "range/replica/internal.h"
+#include "tests/range/harness/descriptor_equal.h"
 #include "tests/range/harness/script.h"
 #include "txn/locks/locks.h"
 

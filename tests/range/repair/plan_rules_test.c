@@ -4,6 +4,7 @@
 #include "range/admin/internal.h"
 #include "range/replica_goal.h"
 #include "range/unsafe_plan.h"
+#include "tests/range/harness/descriptor_equal.h"
 #include "tests/range/harness/script.h"
 
 #define FIFTEEN "vvvvvvvvvvvvvvv"

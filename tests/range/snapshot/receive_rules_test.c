@@ -7,6 +7,7 @@
 #include "storage/limits.h"
 #include "storage/mvcc.h"
 #include "tests/memory_engine/memory_engine.h"
+#include "tests/range/harness/descriptor_equal.h"
 #include "tests/range/harness/script.h"
 #include "txn/locks/locks.h"
 

@@ -2,6 +2,7 @@
 #include "raft/internal.h"
 #include "range/gc/internal.h"
 #include "range/replica/internal.h"
+#include "tests/range/harness/descriptor_equal.h"
 #include "tests/range/harness/script.h"
 
 TestSuite(range_merge_rules, .init = script_init, .fini = script_done, .timeout = 60);
