@@ -338,8 +338,7 @@ uint64_t range_store_orders_ended(const struct range_store *store);
 #define RANGE_PARTNERS_MAX 4u
 struct range_status {
     const struct range_descriptor *descriptor;
-    uint64_t replica_id, leader_replica, leader_node, term, commit_index, applied_index,
-        log_first_index;
+    uint64_t replica_id, leader_node, term, commit_index, applied_index, log_first_index;
     struct raft_log_id last; /* of its log */
     uint64_t last_commit_ts; /* that is applied */
     bool leads;

@@ -38,7 +38,6 @@ static void publish(struct range_replica *replica) {
     struct range_published *published = replica->report->published;
     struct range_status status = {
         .replica_id = replica->replica_id,
-        .leader_replica = raft_leader(replica->raft),
         .leader_node = range_replica_leader_node(replica),
         .term = raft_term(replica->raft),
         .commit_index = raft_commit_index(replica->raft),

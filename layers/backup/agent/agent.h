@@ -54,7 +54,6 @@ struct backup_agent_report {
     bool continues;      /* a full copy that another run has begun */
     bool awaits_others;  /* agents that share the copy have reserved all that is left */
     bool took_base;      /* of some keys, in this run */
-    bool took_increment; /* likewise */
     uint64_t rows, row_bytes;        /* read in this run */
     uint64_t stored_bytes;           /* of the pieces that it has listed */
     uint64_t spans_done, span_count; /* of the bases under way, also by agents that share them */

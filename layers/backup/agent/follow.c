@@ -161,7 +161,6 @@ static void finish_cut(struct agent_follow *follow) {
     store_piece(follow, closing);
     agent_batch_seal_take(closing->batch, closing->until_ts);
     *closing = (struct interval){0};
-    follow->state->report.took_increment = true;
     agent_wake_at(follow->state, follow->state->now_us); /* the next cut may be due */
 }
 

@@ -30,7 +30,6 @@ void agent_scan_start(struct agent_scan *scan, const struct backup_coverage *cov
     scan->brief = brief;
     scan->seal_at_us = state->now_us + state->config.cut_us;
     state->report.took_base |= is_base;
-    state->report.took_increment |= !is_base;
 }
 
 static void end_export(struct agent_scan *scan) {

@@ -338,8 +338,7 @@ Test(range_worker, the_status_is_that_of_the_last_turn) {
     status = solo_status(SOLO_LEFT);
     cr_assert(!status.leads && !status.hot_key && !status.drain_offered &&
               status.followers_behind == 0);
-    cr_assert(status.replica_id == 1 && status.leader_replica == 2 &&
-              status.term == status.last.term + 1);
+    cr_assert(status.replica_id == 1 && status.term == status.last.term + 1);
 }
 
 Test(range_worker, an_epoch_that_is_reported_is_made_durable) {
