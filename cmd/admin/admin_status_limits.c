@@ -35,10 +35,7 @@ void admin_blame_lock_for_limits(cJSON *object) {
 }
 
 void admin_add_limits(cJSON *object, const struct rpc_node_status *node) {
-    if (node->budget.memory_bytes > 0)
-        json_add_u64(object, "client_used_bytes", node->client_used_bytes);
-    else
-        json_add_null(object, "client_used_bytes");
+    json_add_u64(object, "client_used_bytes", node->client_used_bytes);
     cJSON *list = json_add_array(object, LIST);
     for (uint32_t i = 0; i < node->limit_count; i++) {
         const struct limit_report *limit = &node->limits[i];

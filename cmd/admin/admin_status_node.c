@@ -4,7 +4,7 @@
  *   id, cluster_id (16 hex digits), state, serves_clients, placement_answered_ms_ago (null: never),
  *   disk_free_bytes, disk_bytes (null: not known), advertise_client (null: none),
  *   budget:   {memory_bytes, block_cache_bytes, write_buffer_bytes, client_bytes, queue_bytes,
- *              processors, workers, compaction_threads, loop_threads} (null: not known)
+ *              processors, workers, compaction_threads, loop_threads}
  *   peers:    [{id, address, heard (null: not known)}]
  *   replicas: [{range, replica, term, leads, leader_node (null: it knows none), commit_index,
  *               applied_index, followers_behind (null: it does not lead), data_bytes}] */
@@ -34,7 +34,6 @@ static void print_replica(const struct rpc_node_replica *replica, struct buf *ou
 }
 
 static void print_budget(const struct budget *budget, struct buf *out) {
-    if (budget->memory_bytes == 0) return;
     buf_printf(out,
                "  memory: %" PRIu64 " MiB; block cache %" PRIu64 ", write buffers %" PRIu64
                ", clients %" PRIu64 ", queues %" PRIu64 "\n",
@@ -69,8 +68,7 @@ void admin_print_node(const struct rpc_node_status *node, const char *address, c
     else
         buf_printf(out, "  disk: not known\n");
     print_budget(&node->budget, out);
-    if (node->budget.memory_bytes > 0)
-        buf_printf(out, "  clients hold %" PRIu64 " MiB\n", node->client_used_bytes >> 20);
+    buf_printf(out, "  clients hold %" PRIu64 " MiB\n", node->client_used_bytes >> 20);
     admin_print_limits(object, placement_node_word(node->node_id, SLICE_EMPTY).text, UINT64_MAX,
                        out);
     for (uint32_t i = 0; i < node->peer_count; i++)
@@ -104,10 +102,6 @@ static void add_replica(cJSON *replicas, const struct rpc_node_replica *replica)
 }
 
 static void add_budget(cJSON *node, const struct budget *budget) {
-    if (budget->memory_bytes == 0) {
-        json_add_null(node, "budget");
-        return;
-    }
     cJSON *object = json_add_object(node, "budget");
     json_add_u64(object, "memory_bytes", budget->memory_bytes);
     json_add_u64(object, "block_cache_bytes", budget->block_cache_bytes);

@@ -68,7 +68,7 @@ static void add_sample(struct console_column *column, const struct console_node 
 /* `activity` is NULL if the node has not answered. */
 static void renew_waits(struct console_node *node, const struct rpc_node_activity *activity) {
     rpc_lock_waits_done(&node->waits);
-    node->tells_waits = activity && activity->tells_waits;
+    node->tells_waits = activity != NULL;
     if (!activity) return;
     for (uint32_t i = 0; i < activity->waits.count; i++)
         rpc_lock_waits_add(&node->waits, &activity->waits.items[i].wait);

@@ -182,7 +182,6 @@ static void activity_from_proto(const Flotilla__V1__TakeActivityResponse *from,
         into->store.slow[into->store.slow_count++] = slow_from_proto(from->slow_writes[i]);
     if (from->client_writes)
         rpc_client_writes_from_proto(from->client_writes, now_us(), &into->client_writes);
-    into->tells_waits = from->lock_waits != NULL;
     if (from->lock_waits) rpc_lock_waits_from_proto(from->lock_waits, &into->waits);
 }
 

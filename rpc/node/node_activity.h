@@ -20,7 +20,6 @@ struct rpc_node_activity {
     uint64_t
         write_latency[METRIC_HISTOGRAM_BUCKETS]; /* writes by their time at the leader, in us */
     struct range_activity store;                 /* its times are on the asker's clock */
-    bool tells_waits;                            /* an older node does not */
     struct rpc_lock_waits waits;                 /* at this moment; not redacted */
     struct rpc_client_writes client_writes;
 };

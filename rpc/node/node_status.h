@@ -41,7 +41,7 @@ struct rpc_node_status {
     const struct rpc_node_replica *replicas;
     uint32_t lock_wait_count;
     const struct range_contention *lock_waits;
-    struct budget budget;       /* without rest_bytes; zero from a release that has none */
+    struct budget budget;       /* without rest_bytes */
     uint64_t client_used_bytes; /* of the budget's client_bytes */
     uint32_t limit_count;       /* of those that it has reached */
     const struct limit_report *limits;
