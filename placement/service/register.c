@@ -288,7 +288,7 @@ void placement_driver_answer_waiter(struct placement_driver *driver, struct raft
         .text = slice_from_buf(outcome->text),
         .cluster_id = driver->state.cluster_id,
         .node_id = outcome->node_id,
-        .phase = placement_history_phase(&driver->state.history, driver->state.range_version),
+        .phase = placement_history_phase(&driver->state.history),
     };
     end_waiter(driver, waiter, &reply);
 }

@@ -19,7 +19,7 @@ uint64_t placement_driver_roster(const struct placement_driver *driver, struct b
 }
 
 struct cluster_phase placement_driver_phase(const struct placement_driver *driver) {
-    return placement_history_phase(&driver->state.history, driver->state.range_version);
+    return placement_history_phase(&driver->state.history);
 }
 
 uint64_t placement_driver_site(const struct placement_driver *driver) {

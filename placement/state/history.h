@@ -94,14 +94,13 @@ static inline bool placement_history_is_demoted_for(const struct placement_histo
     return history->successor == successor && history->role.owner >= owner;
 }
 
-static inline struct cluster_phase placement_history_phase(const struct placement_history *history,
-                                                           uint32_t cluster_version) {
-    const bool tells_promotion = cluster_version >= PLACEMENT_SINCE_SEAMLESS_SWITCHES;
+static inline struct cluster_phase
+placement_history_phase(const struct placement_history *history) {
     return (struct cluster_phase){.number = history->restore_phase,
                                   .role = history->role.role,
                                   .moment_ts = history->role.moment_ts,
                                   .successor = history->successor,
-                                  .promoted_ts = tells_promotion ? history->role.promoted_ts : 0};
+                                  .promoted_ts = history->role.promoted_ts};
 }
 
 void placement_history_done(struct placement_history *history);

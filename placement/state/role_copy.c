@@ -114,7 +114,7 @@ void placement_role_copy_encode(struct buf *out, const struct placement_state *s
     role.beats = 0;
     role.begun_ts = role.moment_ts;
     role_record_set_trouble(&role, SLICE_EMPTY);
-    cluster_phase_encode(out, placement_history_phase(history, CLUSTER_VERSION_NEWEST));
+    cluster_phase_encode(out, placement_history_phase(history));
     const uint8_t version = history->reopenings.count > 0 ? VERSION_WITH_REOPENINGS : VERSION;
     encode_u8(out, (uint8_t)(version | (with_feeds ? WITH_FEEDS : 0)));
     encode_varint(out, history->restore_id);
