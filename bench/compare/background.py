@@ -22,25 +22,12 @@ os.setpriority(*me, max(int(sys.argv[1]), os.getpriority(*me)))
 while True:
     pass
 """
-WRITER = """
-import os, sys, tempfile
-block = os.urandom(int(sys.argv[2]) << 20)
-with tempfile.TemporaryFile(dir=sys.argv[1]) as file:
-    while True:
-        os.pwrite(file.fileno(), block, 0)
-        os.fsync(file.fileno())
-"""
 SUFFIX = "+neighbours"  # of a system's name, in pieces and figures that were made beside the load
 
 
 def load(wanted=True, loops=None, nice=NICE):
     """Runs the loops for as long as the context lasts."""
     return _running((loops or os.cpu_count()) if wanted else 0, LOOP, nice)
-
-
-def busy_disk(directory, mib):
-    """Writes and syncs `mib` MiB again and again, for as long as the context lasts."""
-    return _running(1 if mib else 0, WRITER, directory, mib)
 
 
 @contextlib.contextmanager
