@@ -130,7 +130,7 @@ void placement_driver_timestamps(struct placement_driver *driver, uint32_t count
 struct cluster_phase placement_driver_phase(const struct placement_driver *driver);
 
 /* ---- reports ---- */
-/* One page of the map. NOT_LEADER. INVALID: a released asker names a range that it cannot see.
+/* One page of the map. NOT_LEADER.
  * BUSY: the asker accepts plaintext, and has to wait for PLACEMENT_PLAINTEXT_WAIT. */
 enum status placement_driver_ranges(struct placement_driver *driver, uint64_t now_us,
                                     const struct placement_ranges_query *query,

@@ -1,7 +1,7 @@
 /* The limits that a node has reached (base/resources/reached.h), for people and for programs.
  *
  * JSON, of every node that answers:
- *   client_used_bytes (null: not known),
+ *   client_used_bytes,
  *   limits_reached: [{limit, count (since the node began), last_ms_ago, what, advice}] */
 #include <inttypes.h>
 

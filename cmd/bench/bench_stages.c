@@ -95,7 +95,6 @@ static void page_came(void *ctx, const struct rpc_status *status, struct slice t
                    reading->address);
 }
 
-/* Older processes have none of these metrics and add nothing. */
 static enum status read_page(const struct stages_source *source, uint64_t node, const char *address,
                              struct bench_stages *stages, struct buf *error) {
     struct page_reading reading = {

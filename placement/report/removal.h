@@ -1,5 +1,4 @@
-/* Why a node cannot be removed now, and what to do instead. No function finds an obstacle in the
- * answer of a release which does not report it. */
+/* Why a node cannot be removed now, and what to do instead. */
 #ifndef FLOTILLA_PLACEMENT_REPORT_REMOVAL_H
 #define FLOTILLA_PLACEMENT_REPORT_REMOVAL_H
 

@@ -2,8 +2,7 @@
  * and the meaning of its field in the JSON (status_print.c, admin_print.c). Only the fields that a
  * program acts on are here. Texts are escaped as in the JSON, and are empty if there is none.
  *
- * A count that an older release does not print is 0, because that release has no such trouble to
- * report. What every release prints is required: without it a status is `unreadable`. */
+ * A status that lacks a required field is `unreadable`. */
 #ifndef FLOTILLA_PLACEMENT_REPORT_REPORT_H
 #define FLOTILLA_PLACEMENT_REPORT_REPORT_H
 
