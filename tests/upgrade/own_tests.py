@@ -51,6 +51,10 @@ NOT_RUN = {
 # Private modules of the clients that the release's tests import, and this tree lacks. With these
 # stand-ins only the cases that use them fail, and not their whole file.
 REMOVED: dict[str, str] = {}
+# The tests take this one upgrade step of the changelog, since many call these in passing.
+RENAMED = {"split": '"range", "split"', "transfer": '"range", "transfer-leader"',
+           "replicas": '"range", "show"'}
+ADMIN_CALL = re.compile(rf'(admin\(|"admin", )"({"|".join(RENAMED)})"')
 BARE_ANCHOR = 'it expects "not committed" at a bare anchor, which may be the wrong key'
 REPLACES = "it expects an import to write over any value without consent"
 BARE_EXPORT = "it expects an export without a trailer, whose truncation would go unnoticed"
@@ -193,6 +197,8 @@ def make_tree() -> None:
     shutil.copytree(ROOT / ".dev", TREE / ".dev")  # go.sh takes the client from beside itself
     archive = subprocess.check_output(["git", "archive", RELEASE, *RELEASED], cwd=ROOT)
     subprocess.run(["tar", "-x", "-C", TREE], input=archive, check=True)
+    for test in TREE.glob("tests/cluster/*/*.py"):
+        test.write_text(ADMIN_CALL.sub(lambda call: call[1] + RENAMED[call[2]], test.read_text()))
     (TREE / "build").mkdir()
     link_entries(ROOT / "clients", TREE / "clients")
     link_entries(ROOT, TREE)
