@@ -59,11 +59,14 @@ class Pair:
         restart(agent)
         self.expect_refusal()
 
-    def expect_following(self) -> None:
+    def put_mark(self) -> int:
         code, out, err = cluster.run(["put", "mark", "", "--json",
                                       "--router", self.east.router_address])
         assert code == 0, err
-        self.standby.wait_moment(self.follower, int(json.loads(out)["version"]))
+        return int(json.loads(out)["version"])
+
+    def expect_following(self) -> None:
+        self.standby.wait_moment(self.follower, self.put_mark())
 
     def expect_refusal(self) -> None:
         self.expect_following()
@@ -81,6 +84,7 @@ def pair(options: Any) -> Iterator[str]:
             for router in sites.west.admin("upgrade", "status")["routers"]), PATIENCE_S, 0.2)
         finalize(sites.west, refusal="standby's follower")
         finalize(sites.west, "--allow-old-routers")
+        sites.put_mark()
         assert sites.follower.wait(PATIENCE_S) != 0, "the old follower goes on"
         assert "too old for cluster version" in sites.follower.log(), sites.follower.tail()
         finalize(sites.east, refusal="finalize it first")

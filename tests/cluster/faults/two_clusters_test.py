@@ -130,8 +130,8 @@ class TwoClusters(unittest.TestCase):
         with Cluster(nodes=1, ranges=1, secure=False) as c, \
                 Cluster(nodes=1, ranges=1, secure=False) as other:
             mixed = ["--placement", address(c.placement, other.placement)]
-            for command in (["admin", "status"], ["admin", "range", "split", "--key", "k"], FEED[:-1],
-                            ["backup", "run", "--to", c.path("backup")]):
+            for command in (["admin", "status"], ["admin", "range", "split", "--key", "k"],
+                            FEED[:-1], ["backup", "run", "--to", c.path("backup")]):
                 # A member that answers 250 ms after the other is passed over as hung.
                 code, _, err = wait_until(f"{command} hears both members",
                                           lambda: (ran := run([*command, *mixed]))[0] != 0 and ran)
