@@ -385,6 +385,7 @@ static void version_came(void *ctx, enum status status, struct slice text,
     if (status != STATUS_OK) {
         rpc_timer_start(loop, &process->version_timer, rpc_loop_now_us(loop) + VERSION_RETRY_US);
     } else if (map->cluster_version >= CLUSTER_VERSION_OLDEST) {
+        rpc_node_set_born(process->node, map->born);
         serve(process);
     } else {
         struct buf why = buf_from_slice(SLICE_LITERAL("an old member leads placement, and "));
@@ -478,6 +479,7 @@ static enum status open_directory(void *ctx, struct buf *error) {
 static void range_map_came(void *ctx, bool born) {
     struct node_process *process = ctx;
     if (process->daemon.state != DAEMON_SERVING) return;
+    rpc_node_set_born(process->node, born);
     rpc_health_set(process->daemon.health, "flotilla.v1.KeyValue", born);
     rpc_health_set(process->daemon.health, "flotilla.v1.Ledger", born);
 }

@@ -28,6 +28,7 @@ struct rpc_node {
     struct rpc_turn_hook policy_hook;   /* from start to stop */
     const struct access_policy *policy; /* that the store has a reference to */
     bool stopped;
+    bool awaits_birth;        /* rpc_node_set_born */
     bool keeps_streams;       /* rpc_node_keep_streams */
     rpc_node_facts_fn *facts; /* NULL: none */
     void *facts_ctx;

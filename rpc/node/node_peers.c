@@ -21,11 +21,15 @@ static void unreachable(void *ctx, uint64_t peer) {
 
 static enum rpc_dialling dialling(void *ctx) {
     struct rpc_node *node = ctx;
-    return node->keeps_streams ? RPC_DIAL_HIGHER_NEEDED : RPC_DIAL_NEEDED;
+    return node->keeps_streams || node->awaits_birth ? RPC_DIAL_HIGHER_NEEDED : RPC_DIAL_NEEDED;
 }
 
 void rpc_node_keep_streams(struct rpc_node *node) {
     node->keeps_streams = true;
+}
+
+void rpc_node_set_born(struct rpc_node *node, bool born) {
+    node->awaits_birth = !born;
 }
 
 void rpc_node_peers_init(struct rpc_node *node) {

@@ -46,6 +46,8 @@ const struct range_transport *rpc_node_transport(struct rpc_node *node);
 /* For a store that sends no beats, before the start: unused streams to other nodes stay open.
  * Otherwise two followers would have to dial each other before they could elect a leader. */
 void rpc_node_keep_streams(struct rpc_node *node);
+/* The nodes of a cluster that is not born yet connect, or its first votes would be lost. */
+void rpc_node_set_born(struct rpc_node *node, bool born);
 /* `identity` has both ids; it is given to the server as well. */
 void rpc_node_start(struct rpc_node *node, struct range_store *store,
                     const struct rpc_identity *identity);
