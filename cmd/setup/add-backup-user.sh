@@ -13,8 +13,8 @@ give_up_at=$(($(date +%s) + ${1:-120}))
 # An earlier attempt may have added the role or the user. The grants fail if one is missing.
 add_user() {
     flotilla admin user list | grep -qE '^backup .*backups' && return
-    flotilla admin role add backups
-    flotilla admin user add backup
+    flotilla admin role add backups || :
+    flotilla admin user add backup || :
     flotilla admin role grant backups backup '' && flotilla admin user grant backup backups
 }
 

@@ -273,8 +273,8 @@ class Steps(unittest.TestCase):
         rights = f"{environment}; flotilla admin user list; flotilla admin role list"
         born_with = attempt(rights)
         self.assertRegex(born_with, r"(?m)^backup .*backups")
-        for kind, name in ("user", "backup"), ("role", "backups"):
-            attempt(f"{environment}; flotilla admin {kind} remove {name} || :; "
+        for kind, name, flag in ("user", "backup", "--force"), ("role", "backups", ""):
+            attempt(f"{environment}; flotilla admin {kind} remove {name} {flag} || :; "
                     f"! flotilla admin {kind} list | grep ^{name}")
         attempt(f"{operator}/check.sh 0 2>&1 | grep add-backup-user.sh")
         self.assertNotRegex(attempt(rights), r"(?m)^backup")
