@@ -126,7 +126,7 @@ class Statistics(unittest.TestCase):
         self.assertEqual(report.summary(rounds, SETTINGS)["targets_measured"], 0)
 
     def test_every_row_names_loads_that_exist(self):
-        groups = workloads.groups(workloads.Settings(), "release").values()
+        groups = workloads.groups(workloads.Settings()).values()
         made = {(system + disk, load.name) for group in groups for load in group.loads for system in load.systems
                 for disk in ("", rows.SLOW)}
         self.assertEqual(compare.chosen_loads(compare.parse_arguments([]), groups) - made, set())

@@ -17,7 +17,11 @@ static void check_command(void *ctx, const char *path, const struct command *com
     if (!command->table) return;
     count++;
     cr_expect(command->run && command->help[0], "%s", path);
-    cr_expect_str_eq(command->table->command, path + 1);
+    /* A synonym has the table of the command that its help names. */
+    const char *own = strrchr(command->table->command, ' ');
+    char synonym[64];
+    cr_assert_gt(snprintf(synonym, sizeof(synonym), "the same as `%s`", own ? own + 1 : ""), 0);
+    if (strcmp(command->help, synonym) != 0) cr_expect_str_eq(command->table->command, path + 1);
     cr_expect(command->table->examples && command->table->synopsis, "%s", path);
 }
 

@@ -52,7 +52,7 @@ def wait_applied(c):
 
 
 def split(c, key):
-    admin(c, "split", "--key", key)
+    admin(c, "range", "split", "--key", key)
     wait_status(c, "the split is known", lambda s: any(r["start"] == key for r in s["ranges"]))
 
 
@@ -65,7 +65,7 @@ def test_backup_and_restore():
         c.nodes[0].kill()
         c.nodes[0].start()
         c.nodes.append(c.make_node(4).start())
-        admin(c, "move-replica", "--range", 1, "--from", 2, "--to", 4)
+        admin(c, "range", "move-replica", "--range", 1, "--from", 2, "--to", 4)
         split(c, "f")
         before = int(kv(c, "put", "a", "old", "--json")["version"])
         c.placement.kill()
@@ -85,8 +85,8 @@ def test_backup_and_restore():
         assert int(kv(c, "put", "a", "new", "--json")["version"]) >= bound > before
         c.nodes.append(c.make_node(5).start())
         assert c.node_id(4) > 1000
-        admin(c, "move-replica", "--range", 2, "--from", 2, "--to", c.node_id(4))
-        admin(c, "transfer", "--range", 2, "--to-node", c.node_id(4))
+        admin(c, "range", "move-replica", "--range", 2, "--from", 2, "--to", c.node_id(4))
+        admin(c, "range", "transfer-leader", "--range", 2, "--to-node", c.node_id(4))
         split(c, "t")
         assert c.status()["ranges"][-1]["id"] > 1000000
         c.members += [c.make_member(number).start() for number in (2, 3)]
@@ -100,7 +100,7 @@ def add_a_node_after_a_backup(c):
     """Range 1 is then on the nodes 1, 3 and 4."""
     flotilla("placement", "--backup", c.path("backup"), "--placement", c.placement_address)
     c.nodes.append(c.make_node(4).start())
-    admin(c, "move-replica", "--range", 1, "--from", 2, "--to", 4)
+    admin(c, "range", "move-replica", "--range", 1, "--from", 2, "--to", 4)
     kv(c, "put", "a", "kept")
     wait_applied(c)
 
@@ -218,7 +218,7 @@ def test_a_survivor_has_missed_splits():
             split(c, key)
         for key, at in (("e", 1), ("n", 3)):
             kv(c, "put", key, "new")
-            admin(c, "move-replica", "--range", c.status()["ranges"][at]["id"],
+            admin(c, "range", "move-replica", "--range", c.status()["ranges"][at]["id"],
                   "--from", 1, "--to", 4)
         for node in lost:
             node.kill()
@@ -231,7 +231,7 @@ def test_a_survivor_has_missed_splits():
             assert value in kv(c, "get", key)
             kv(c, "put", key, "again")
         kv(c, "write", "--insert", "z new")
-        admin(c, "add-replica", "--range", plan[1]["id"], "--node", 1)
+        admin(c, "range", "add-replica", "--range", plan[1]["id"], "--node", 1)
         assert admin(c, "check", "--json")["consistent"] == 5
 
 
@@ -245,7 +245,7 @@ def test_a_survivor_has_missed_two_moves():
         c.wait_led(except_node=1)
         for old, new in ((2, 4), (3, 5)):
             c.nodes.append(c.make_node(new).start())
-            admin(c, "move-replica", "--range", 1, "--from", old, "--to", new)
+            admin(c, "range", "move-replica", "--range", 1, "--from", old, "--to", new)
             address = f"127.0.0.1:{c.nodes[c.index_of(old)].port}"
             wait_until("its replica is deleted", lambda address=address: " 0 replicas" in flotilla(
                 "admin", "status", "--node", address), 60, 0.2)
@@ -256,7 +256,7 @@ def test_a_survivor_has_missed_two_moves():
         plan = admin(c, "unsafe-recover", 4, 5, "--yes", "--json", "--timeout-s", 40)["plan"]
         assert [step["action"] for step in plan] == ["force"], plan
         assert "old" in kv(c, "get", "a")
-        admin(c, "add-replica", "--range", 1, "--node", 2)
+        admin(c, "range", "add-replica", "--range", 1, "--node", 2)
         kv(c, "put", "a", "again")
 
 

@@ -9,6 +9,7 @@ import json
 import pathlib
 import sys
 import unittest
+from unittest import mock
 
 import cluster
 
@@ -235,11 +236,13 @@ class Users(unittest.TestCase):
                           for line in lines if line.get("type") == name)
 
         self.assertEqual(len(lines), 11)
-        self.assertEqual(of_type("account", "account", "decimals", "floor"),
+        self.assertEqual(of_type("account", "id", "decimals", "floor"),
                          [("a/b", 0, "0"), ("bank", 0, None)])
-        self.assertEqual(of_type("transfer", "transfer", "kind", "of", "cause", "data"),
+        self.assertEqual(of_type("transfer", "id", "kind", "of", "decline", "data"),
                          [("p", "pending", None, None, ""), ("q", "posting", "p", None, "é"),
-                          ("r", "transfer", None, "insufficient_funds", "")])
+                          ("r", "transfer", None, mock.ANY, "")])
+        self.assertEqual([line["decline"]["cause"] for line in lines if "decline" in line],
+                         ["insufficient_funds"])
         self.assertEqual(of_type("entry", "account", "transfer", "amount", "held_amount"),
                          [("a/b", "q", "5", "0"), ("bank", "p", "0", "7"),
                           ("bank", "q", "-5", "-7")])
