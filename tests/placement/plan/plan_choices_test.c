@@ -276,7 +276,7 @@ Test(plan_choices, a_merge_never_has_more_steps_than_fit) {
 Test(plan_choices, a_slow_node_hands_over_only_to_one_that_may_lead) {
     static const struct choice choices[] = {{"snu", "123", "1:>3", 1},
                                             {"snn", "123", "", 1},
-                                            {"sdd", "123", "", 1},
+                                            {"sdd", "123", "", 3},
                                             {"suu", "12*3", "", 1}};
     check(PLAN_BALANCE_LEADERS, NULL, choices, COUNT(choices));
 }
