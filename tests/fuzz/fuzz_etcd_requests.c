@@ -34,6 +34,7 @@ static void serve(const ProtobufCMessage *request, unsigned method, uint8_t miss
     answer_all(&mock, misses);
     if (call) etcd_lock_turn(call);
     etcd_lock_close(call);
+    mock.now_us = mock.call.deadline_us; /* so that a job behind a fence ends with the router */
     mock_done(&mock);
     ASSERT(method < KV_METHODS ? mock.replies + mock.ends == 1 : mock.ends <= 1);
 }
