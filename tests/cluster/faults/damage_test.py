@@ -30,7 +30,8 @@ def wait_damaged(c):
 
 def transfer(c, node_id):
     wait_until("the lead is handed over",
-               lambda: admin(c, "range", "transfer-leader", "--range", 1, "--to-node", node_id)[0] == 0, 60)
+               lambda: admin(c, "range", "transfer-leader", "--range", 1,
+                             "--to-node", node_id)[0] == 0, 60)
 
 
 def test_a_difference_is_an_alert_and_a_copy_is_no_witness():
