@@ -101,7 +101,7 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
     buf_done(&json);
 }
 
-/* A removal is answered with those that are left, unless they may be very many. */
+/* A removal is answered with those that are left, unless they are very many. */
 static void tell_changed(struct placement_driver *driver, const struct access_change *change,
                          const struct placement_admin_wait *wait) {
     bool removed = change->kind == ACCESS_USER_REMOVE || change->kind == ACCESS_USER_RETIRE ||
@@ -109,7 +109,7 @@ static void tell_changed(struct placement_driver *driver, const struct access_ch
     struct slice name = change->user.len ? change->user : change->role;
     enum placement_admin_what what =
         change->user.len ? PLACEMENT_ADMIN_USERS : PLACEMENT_ADMIN_ROLES;
-    if (removed && placement_policy_may_be_large(&driver->state)) {
+    if (removed && access_policy_whole_bytes(driver->state.policy) > ACCESS_POLICY_BYTES_MAX) {
         const char *json = change->user.len ? "{\"users\":[]}" : "{\"roles\":[]}";
         wait->done(wait->ctx, &(struct placement_admin_reply){.text = SLICE_LITERAL("removed\n"),
                                                               .json = slice_from_text(json)});
