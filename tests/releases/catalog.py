@@ -17,6 +17,8 @@ WITHDRAWN = re.compile(
     r"|.*if_unchanged\(end\) default"
     # Without an order, a watch after the version of an event missed changes.
     r"|(Async)?Client\.watch\(ordered\) default"
+    # It named peers of 0.0.1, which cannot run beside this release.
+    r"|field other_protocol"
     # A slot that only a hold has ever filled.
     r"|(Written|Committed)\.state"
     # Second names of commands, a metric and JSON fields.

@@ -175,10 +175,10 @@ class Refusals(Sites):
     def test_damage_stops_it_at_the_last_good_moment(self):
         self.follower.kill()
         pieces = pathlib.Path(self.backup.url, "piece")
-        good = int(self.transfer(self.primary, "T-1")["at"])
+        good = int(self.transfer(self.primary, "T-1")["version"])
         self.backup.wait_restorable(self.agent, good)
         intact = set(pieces.iterdir())
-        self.backup.wait_restorable(self.agent, int(self.transfer(self.primary, "T-2")["at"]))
+        self.backup.wait_restorable(self.agent, int(self.transfer(self.primary, "T-2")["version"]))
         (damaged,) = set(pieces.iterdir()) - intact
         damaged.chmod(0o600)
         damaged.write_bytes(damaged.read_bytes()[:-20] + bytes(20))
