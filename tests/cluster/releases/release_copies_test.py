@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""The backups and feeds of every release continue, and its export imports."""
+"""The backups and feeds of every release continue, its export imports, and its standby follows and
+takes over."""
 
 # Takes about 60 s.
 # Only in CI: it needs several seconds of processor time.
@@ -16,9 +17,11 @@ import zones
 sys.path.append(f"{cluster.ROOT}/tests/releases")
 try:
     import cards
+    import controls
     import copies
     import journals
     import stored
+    import timers
     from copies_case import CopiesCase
     from servers import Servers
 except ModuleNotFoundError as missing:
@@ -65,6 +68,26 @@ class StoredCopies(CopiesCase):
             new.must("import", servers.path(copies.EXPORT))
             self.assertEqual([row[:2] for row in stored.Client(new).rows()],
                              [row[:2] for row in contents["copied_rows"]])
+
+    def expect_taken_over(self, servers, contents):
+        standby = stored.standby_of(servers)
+        with standby.servers as second:
+            self.assertEqual(stored.Client(second).rows(), contents["standby"]["rows"])
+            code, _, error = cluster.run(["put", "k", "v", "--router", second.router_address])
+            self.assertEqual(code, 2, error)
+            stored.follow(standby)
+            self.assertEqual(stored.Client(second).rows(), contents["copied_rows"])
+            standby.promote()
+            stored.wait_for_user(second)
+            self.assertEqual(stored.answers(second, contents["requests"]), contents["answers"])
+            self.assertIn(contents["audited_prefix"], str(second.admin("audit", "list")))
+            timers.settle(second, contents["timers"])
+            self.expect_ledgers(second, contents)
+            if "rules" in contents:
+                controls.expect_access(second)
+
+    def test_the_standby_serves_its_moment_follows_and_takes_over(self):
+        self.for_each_release(self.expect_taken_over, "standby.tar.xz")
 
     def test_backups_and_feeds_continue_without_a_gap(self):
         self.for_each_release(self.expect_continued)

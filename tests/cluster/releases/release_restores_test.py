@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The backups of every release restore, and its standby follows and takes over."""
+"""The backups of every release restore, with their users and rules."""
 
 # Takes about 70 s.
 # Only in CI: it needs several seconds of processor time.
@@ -39,23 +39,6 @@ class StoredRestores(CopiesCase):
                 if "rules" in contents:
                     controls.expect_access(new)
 
-    def expect_taken_over(self, servers, contents):
-        standby = stored.standby_of(servers)
-        with standby.servers as second:
-            self.assertEqual(stored.Client(second).rows(), contents["standby"]["rows"])
-            code, _, error = cluster.run(["put", "k", "v", "--router", second.router_address])
-            self.assertEqual(code, 2, error)
-            stored.follow(standby)
-            self.assertEqual(stored.Client(second).rows(), contents["copied_rows"])
-            standby.promote()
-            stored.wait_for_user(second)
-            self.assertEqual(stored.answers(second, contents["requests"]), contents["answers"])
-            self.assertIn(contents["audited_prefix"], str(second.admin("audit", "list")))
-            timers.settle(second, contents["timers"])
-            self.expect_ledgers(second, contents)
-            if "rules" in contents:
-                controls.expect_access(second)
-
     def expect_rules_restored(self, servers, contents):
         plain, _ = copies.backups_of(servers)
         state, directory = servers.path("extracted"), servers.path("placement")
@@ -64,9 +47,6 @@ class StoredRestores(CopiesCase):
         code, _, error = cluster.run(["placement", "--restore", state, "--data-dir", directory])
         self.assertEqual(code, 0, error)
         controls.expect_rules(servers.start(), contents["rules"])
-
-    def test_the_standby_serves_its_moment_follows_and_takes_over(self):
-        self.for_each_release(self.expect_taken_over, "standby.tar.xz")
 
     def test_backups_restore_with_request_ids_leases_and_holds(self):
         self.for_each_release(self.expect_restored)
