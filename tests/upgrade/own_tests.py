@@ -40,13 +40,15 @@ class Excuse:
 
 
 NOT_RUN = {
-    "clients/generator_test.py": "it copies the folder ledger/, which is in layers/",
-    "commands/weakening_test.py":
+    "tests/cluster/clients/generator_test.py":
+        "it copies the folder ledger/, which is in layers/",
+    "tests/cluster/commands/weakening_test.py":
         "it expects a warning where a script now needs consent, and its cases share the cluster",
-    "commands/tables_test.py": "its set-up gives an escaped key without the flag that says so",
-    "commands/reference_test.py":
+    "tests/cluster/commands/tables_test.py":
+        "its set-up gives an escaped key without the flag that says so",
+    "tests/cluster/commands/reference_test.py":
         "it compares the release's generated pages with the program, so each addition fails it",
-    "commands/setup_steps_test.py":
+    "tests/cluster/commands/setup_steps_test.py":
         "its stand-in for systemd expands no variable, and placement's unit has one",
 }
 # Private modules of the clients that the release's tests import, and this tree lacks. With these
@@ -297,7 +299,8 @@ def own_tests(options: Any) -> Iterator[str]:
     folder = TREE / "tests/cluster"
     found = sorted(str(path.relative_to(folder)) for pattern in PATTERNS
                    for path in folder.glob(f"{pattern}_test.py"))
-    names = [name for name in found if name not in NOT_RUN and re.search(options.tests, name)]
+    names = [name for name in found
+             if f"tests/cluster/{name}" not in NOT_RUN and re.search(options.tests, name)]
     assert names, f"the release has no test that matches '{options.tests}'"
     broken = []
     for name, code, log in run_tests(names, make_build()):
