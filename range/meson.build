@@ -143,6 +143,7 @@ range_sources = files(
   'requests/congestion.c',
   'requests/delay.c',
   'requests/pipeline.c',
+  'requests/in_flight.c',
   'requests/overload.c',
   'requests/phase.c',
   'requests/propose.c',

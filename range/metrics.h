@@ -49,6 +49,8 @@
       "lease renewals that were kept in memory only")                                              \
     X(range_reads_total, COUNTER, "requests", "reads served")                                      \
     X(range_reads_leased_total, COUNTER, "requests", "reads served under a lease")                 \
+    X(range_reads_behind_writes_total, COUNTER, "requests",                                        \
+      "gets that waited for a write of their key")                                                 \
     X(range_follower_read_rounds_total, COUNTER, "",                                               \
       "read indexes that followers got from their leaders")                                        \
     X(range_reads_stale_total, COUNTER, "requests", "stale reads served by any replica")           \

@@ -135,6 +135,8 @@ void range_lock_wait_command(struct range_pending *pending, struct slice command
                               pending->call_id, pending->deadline.key);
         range_item_unref(item);
         again->bytes = range_item_bytes(item);
+        again->written = pending->written;
+        pending->written = (struct range_written_keys){0};
         again->arrived_us = pending->arrived_us;
         again->admitted_us = pending->admitted_us;
         again->has_request_id = pending->has_request_id;

@@ -86,6 +86,9 @@ void range_read_serve(struct range_worker *worker);
 
 /* `at` as the client said. */
 void range_read_at_enqueue(struct range_pending *pending, uint64_t at);
+/* A get of the newest state waits for the writes in the log, and with `awaits_oracle` first for
+ * those whose timestamps are on their way. */
+void range_read_behind_writes(struct range_pending *pending, bool awaits_oracle);
 /* The oracle has answered, or will not any more. */
 void range_read_at_answered(struct range_worker *worker, bool has_timestamp);
 /* Reads wait for the oracle no longer than commands do, and are told the same reason. */

@@ -14,6 +14,9 @@
  * the moment, which takes the place of the oracle's time: ranges may have half an increment above
  * it.
  *
+ * A get of the newest state waits in the same way if one of its keys has a write in flight
+ * (requests/in_flight.c). It needs no timestamp of its own, so it goes on if those writes get none.
+ *
  * What was superseded below the safe point may be gone: a read from before it is refused (read.c).
  */
 #include "range/read/internal.h"
@@ -22,6 +25,7 @@
 
 #include "base/assert.h"
 #include "raft/raft.h"
+#include "range/metrics.h"
 #include "range/requests/requests.h"
 
 static void fence(struct range_pending *pending) {
@@ -49,6 +53,17 @@ void range_read_at_enqueue(struct range_pending *pending, uint64_t at) {
     list_push_back(&worker->reads->timed, &pending->link);
 }
 
+void range_read_behind_writes(struct range_pending *pending, bool awaits_oracle) {
+    struct range_worker *worker = pending->replica->worker;
+    metric_add(&metric_range_reads_behind_writes_total, 1);
+    if (!awaits_oracle) {
+        fence(pending);
+        return;
+    }
+    pending->answer = worker->oracle.asked;
+    list_push_back(&worker->reads->timed, &pending->link);
+}
+
 static void refuse_unknown(struct range_pending *pending, uint64_t newest_ts) {
     struct buf text = {0};
     buf_printf(&text,
@@ -65,8 +80,9 @@ void range_read_at_answered(struct range_worker *worker, bool has_timestamp) {
         const uint64_t newest_ts = newest_for(pending);
         if (pending->answer > worker->oracle.answered) return; /* they came in order */
         list_remove(&pending->link);
+        const bool is_snapshot = pending->at != 0;
         if (pending->at == RANGE_AT_NOW) pending->at = newest_ts;
-        if (!has_timestamp)
+        if (is_snapshot && !has_timestamp)
             range_pending_refuse_text(pending, RANGE_REPLY_UNAVAILABLE,
                                       SLICE_LITERAL(RANGE_NO_TIMESTAMP_TEXT));
         else if (pending->at > newest_ts)
@@ -80,8 +96,13 @@ void range_read_at_refuse_late(struct range_worker *worker) {
     struct buf text = {0};
     if (list_empty(&worker->reads->timed) || !range_propose_oracle_late(worker, &text)) return;
     LIST_FOR_EACH_SAFE (node, &worker->reads->timed) {
-        range_pending_refuse_text(range_pending_of(node), RANGE_REPLY_UNAVAILABLE,
-                                  slice_from_buf(&text));
+        struct range_pending *pending = range_pending_of(node);
+        if (pending->at == 0 && !range_propose_has_waiting(pending->replica)) {
+            list_remove(&pending->link);
+            fence(pending);
+        } else {
+            range_pending_refuse_text(pending, RANGE_REPLY_UNAVAILABLE, slice_from_buf(&text));
+        }
     }
     buf_done(&text);
 }

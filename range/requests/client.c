@@ -322,6 +322,7 @@ static void uncount_command(struct range_pending *pending) {
     replica->worker->clients->pending_bytes -= pending->bytes.len;
     if (pending->state != RANGE_PENDING_WAITING) return;
     range_overload_withdraw(pending);
+    range_in_flight_leave(pending, 0);
     replica->commands->waiting_count--;
     if (replica->commands->waiting_count == 0) list_remove(&replica->commands->in_waiting);
 }
@@ -343,6 +344,7 @@ void range_pending_free(struct range_pending *pending) {
             atomic_fetch_sub(&worker->store->reserved_lock_bytes, pending->lock_bytes);
         ASSERT_CMP(reserved, >=, pending->lock_bytes);
     }
+    memory_free(pending->written.many);
     list_remove(&pending->link);
     heap_remove(&worker->clients->deadlines, &pending->deadline);
     range_pending_release_frame(pending);

@@ -67,6 +67,19 @@ const struct range_reply *range_hide_bounds(struct range_worker *worker,
                                             const struct range_client *client,
                                             const struct range_reply *reply, struct arena *arena);
 
+/* ---- in_flight.c ---- */
+
+#define RANGE_IN_FLIGHT_SLOTS 8192U
+
+struct range_in_flight_slot {
+    uint64_t stamped_ts; /* of the newest command that was proposed with such a key */
+    uint32_t waiting;    /* such keys of commands that wait for a timestamp */
+};
+
+/* The command begins to wait for a timestamp at that worker, and ends: 0, if it gets none. */
+void range_in_flight_enter(const struct range_pending *pending, struct range_worker *worker);
+void range_in_flight_leave(const struct range_pending *pending, uint64_t stamped_ts);
+
 /* ---- pipeline.c ---- */
 
 struct range_distance {
@@ -125,7 +138,9 @@ struct range_replica_commands {
     struct list_node proposed;   /* for their entries to be applied */
     uint32_t waiting_count, pending_count;
     size_t pending_bytes;
-    uint64_t last_proposed_ts;             /* of the present leadership; 0: none */
+    uint64_t last_proposed_ts; /* of the present leadership; 0: none */
+    uint64_t stamped_ts;       /* likewise, but only a command raises it */
+    uint64_t moved_ts;         /* up to here, its commands are in the slots of another worker */
     struct range_reservation *reservation; /* NULL: none */
 };
 
@@ -145,6 +160,7 @@ struct range_worker_commands {
     uint64_t oracle_lag_us;             /* of its answers, while batches scatter; smoothed */
     uint64_t prewrites, prewritten_ops; /* of batches, since the oracle's last answer */
     struct range_distance nodes[RANGE_DISTANCES]; /* by node id; one may displace another */
+    struct range_in_flight_slot in_flight[RANGE_IN_FLIGHT_SLOTS];
 };
 
 /* Asks are numbered from 1, as worker->oracle counts them. */

@@ -68,7 +68,12 @@ void range_propose_enqueue(struct range_pending *pending) {
     replica->commands->pending_bytes += pending->bytes.len;
     replica->worker->clients->pending_bytes += pending->bytes.len;
     range_overload_enter(pending);
+    range_in_flight_enter(pending, replica->worker);
     range_delay_enqueued(pending);
+}
+
+bool range_propose_has_waiting(const struct range_replica *replica) {
+    return replica->commands->waiting_count > 0;
 }
 
 uint64_t range_propose_oracle_wait_us(const struct range_worker *worker) {
@@ -205,6 +210,7 @@ static void move_to_proposed(struct range_replica *replica, uint32_t count, stru
         list_remove(&pending->link);
         list_push_back(&replica->commands->proposed, &pending->link);
         range_overload_propose(pending);
+        range_in_flight_leave(pending, replica->commands->stamped_ts);
         pending->state = RANGE_PENDING_PROPOSED;
         pending->position = i;
         pending->id = id;
@@ -242,8 +248,8 @@ static uint32_t propose_entry(struct range_replica *replica, uint32_t count, uin
         refuse_share(replica, count);
         return used;
     }
+    replica->commands->last_proposed_ts = replica->commands->stamped_ts = first_ts + used - 1;
     move_to_proposed(replica, count, id);
-    replica->commands->last_proposed_ts = first_ts + used - 1;
     metric_add(&metric_range_entries_proposed_total, 1);
     metric_add(&metric_range_commands_proposed_total, count);
     return used;
@@ -355,6 +361,7 @@ void range_propose_attach(struct range_replica *replica) {
 
 void range_propose_lead(struct range_replica *replica) {
     replica->commands->last_proposed_ts = 0;
+    replica->commands->stamped_ts = replica->commands->moved_ts = 0;
 }
 
 /* Commands without a timestamp were never proposed. Those in the log may still be committed by the

@@ -39,6 +39,15 @@ enum range_pending_state {
 };
 
 /* One request that could not be answered at once. From the worker's free list. */
+#define RANGE_WRITTEN_KEYS_FEW 6U
+
+/* The keys that a command writes, as slots of in_flight.c. */
+struct range_written_keys {
+    uint32_t count;
+    uint16_t few[RANGE_WRITTEN_KEYS_FEW];
+    uint16_t *many; /* owned; NULL: they are few */
+};
+
 struct range_pending {
     struct list_node link;
     struct heap_node deadline; /* in worker->clients->deadlines */
@@ -47,7 +56,8 @@ struct range_pending {
     struct range_item *frame; /* keeps `bytes` alive; NULL once the log entry holds them */
     struct range_item *lock;  /* LOCKED: txn_lock_encode of the one that it waits for */
     void (*resume)(struct range_pending *pending); /* LOCKED_READ: called once the lock is gone */
-    struct slice bytes; /* a command: encoded; a read, a watch: the whole call */
+    struct slice bytes;                /* a command: encoded; a read, a watch: the whole call */
+    struct range_written_keys written; /* a command */
     uint64_t call_id;
     enum range_pending_state state;
     bool has_request_id;   /* a command: asking again settles an unknown outcome */
@@ -191,6 +201,22 @@ void range_delay_end(struct range_replica *replica); /* makes all of them due */
 /* When the worker needs a turn for it; UINT64_MAX: never. */
 uint64_t range_delay_next_us(const struct range_worker *worker);
 
+/* ---- in_flight.c ---- */
+
+/* How far the writes of some keys have come that a get must not pass. */
+enum range_flight {
+    RANGE_FLIGHT_NONE,
+    RANGE_FLIGHT_IN_LOG,
+    RANGE_FLIGHT_ASKED, /* one may get its timestamp from an answer that is on its way */
+};
+
+/* Once for each command, before it is enqueued. */
+void range_in_flight_note(struct range_pending *pending, const struct txn_command *command);
+enum range_flight range_in_flight(const struct range_replica *replica, const struct slice *keys,
+                                  uint32_t count);
+/* The replica goes to another worker. */
+void range_in_flight_move(struct range_replica *replica, struct range_worker *to);
+
 /* ---- pipeline.c ---- */
 
 /* A message came from that node. Responses tell how far away it is. */
@@ -247,6 +273,7 @@ uint64_t range_propose_oracle_wait_us(const struct range_worker *worker);
 /* What a slow or distant oracle adds to any patience with it: twice the time of its last answer. */
 uint64_t range_propose_oracle_allowance_us(const struct range_worker *worker);
 void range_propose_ask(struct range_worker *worker);
+bool range_propose_has_waiting(const struct range_replica *replica); /* for a timestamp */
 /* Whether the oracle's answer is overdue. If so, appends to `why` what clients are told. */
 bool range_propose_oracle_late(const struct range_worker *worker, struct buf *why);
 /* The oracle's answer. False: it has brought no timestamp. */

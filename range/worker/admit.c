@@ -346,6 +346,7 @@ static void admit_write(struct admission *call) {
     pending->settles = only_settles(command.part);
     pending->passes = is_step;
     pending->may_defer = may_defer(call->replica, command.part);
+    range_in_flight_note(pending, &command);
     const bool has_claims = call->replica->lock_waits->claims.queues.count > 0;
     if (command.part)
         range_delay_admit_step(pending, &command, has_claims || has_lock_waits(call->replica));
@@ -405,6 +406,14 @@ static void admit_claim(const struct admission *call) {
         range_update_locks_claim(make_pending(call, RANGE_PENDING_CLAIM), &call->request);
 }
 
+/* A scan of the newest state promises no order against other ranges, and a request's record does
+ * not depend on the other writes of its anchor. */
+static enum range_flight flight_before(const struct admission *call) {
+    const struct range_request *request = &call->request;
+    if (request->kind != RANGE_GET || request->record_id.len > 0) return RANGE_FLIGHT_NONE;
+    return range_in_flight(call->replica, request->keys, request->key_count);
+}
+
 static void admit_read(struct admission *call) {
     if (!check_read(call)) return;
     if (call->request.kind == RANGE_GET && call->request.claim) {
@@ -414,6 +423,12 @@ static void admit_read(struct admission *call) {
     if (call->request.read_mode == RANGE_READ_AT) {
         if (range_read_serve_at(call->replica, call->client, &call->request)) return;
         if (check_room(call)) range_read_at_enqueue(make_pending_read(call), call->request.at);
+        return;
+    }
+    const enum range_flight flight = flight_before(call);
+    if (flight != RANGE_FLIGHT_NONE) {
+        if (check_room(call))
+            range_read_behind_writes(make_pending_read(call), flight == RANGE_FLIGHT_ASKED);
         return;
     }
     if (range_read_try_lease(call->replica, call->client, &call->request)) return;

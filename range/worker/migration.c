@@ -146,6 +146,7 @@ static void migrate(struct range_replica *replica, struct range_worker *to) {
     range_locks_move(replica, to);
     range_stalls_move(replica, to);
     range_overload_move(replica, to);
+    range_in_flight_move(replica, to);
     range_size_move(replica, to);
     range_forget_move(replica, to);
     range_compare_move(replica, to);

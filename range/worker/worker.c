@@ -391,10 +391,10 @@ static void begin_turn(struct range_worker *worker, uint64_t now_us) {
 }
 
 static void take_ready(struct range_worker *worker) {
-    range_read_ask(worker);
-    range_read_at_refuse_late(worker);
     range_lock_wait_pass_on(worker);
     range_propose_ask(worker);
+    range_read_at_refuse_late(worker); /* the commands that gets wait for are refused by now */
+    range_read_ask(worker);
     range_ready_take(worker);
     range_outbox_flush(worker);
 }
