@@ -409,6 +409,7 @@ static void run_phases(struct sim *sim, struct sim_result *ret_result) {
     sim_programs_judge(sim);
     sim_run_until(sim, sim_rules_converged, "replicas catch up");
     sim_rules_compare_content(sim);
+    sim_rules_order_end(sim);
     sim_ranges_check_spans(sim);
     sim_watchers_await_all(sim);
     sim_watchers_finish(sim);

@@ -819,6 +819,7 @@ bool sim_rules_quiet(struct sim *sim); /* every replica is */
 /* Every range has a leader, and none is frozen for a merge. */
 bool sim_rules_none_frozen(struct sim *sim);
 void sim_rules_compare_content(struct sim *sim);
+void sim_rules_order_end(struct sim *sim); /* judges the last gets */
 /* rules_membership.c: no node holds anything of a range that it has no replica of. */
 bool sim_rules_removed_are_gone(struct sim *sim);
 void sim_rules_note_ranges(struct sim *sim); /* who has which replica, for the report */

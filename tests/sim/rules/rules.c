@@ -37,6 +37,12 @@ void sim_rules_free(struct sim *sim) {
         memory_free(sim->rules->ranges[i].applied);
         sim_rules_membership_free(&sim->rules->ranges[i]);
     }
+    for (uint32_t node = 0; node < SIM_NODES_MAX; node++)
+        for (uint32_t router = 0; router < SIM_ROUTERS; router++)
+            for (uint32_t i = 0; i < CALLS_KEPT; i++)
+                buf_done(&sim->rules->calls[node][router][i].keys);
+    for (uint32_t i = 0; i < SHOWN_KEPT; i++)
+        buf_done(&sim->rules->shown[i].key);
     memory_free(sim->rules);
 }
 

@@ -8,6 +8,7 @@
 #define LEADERS_KEPT 256u
 #define CONTENTS_KEPT 64u
 #define HANDED_OVER_KEPT 16u
+#define SHOWN_KEPT 256u
 #define CALLS_KEPT 1024u /* of one router at one node; call ids count up */
 
 struct content {
@@ -92,6 +93,15 @@ struct call_rules {
     uint64_t floor;      /* highest index of the range applied anywhere when it came */
     uint64_t floor_ts;   /* newest timestamp that placement had given to anybody when it came */
     bool part;           /* of a transaction: it may be asked twice, and tells of what was */
+    bool makes_snapshot; /* a read at RANGE_AT_NOW */
+    struct buf keys;     /* of a default get, each with its length; else empty */
+};
+
+/* A key of a get that has been answered. */
+struct shown_key {
+    const struct sim_node *node; /* NULL: unused */
+    struct buf key;
+    uint64_t version, at;
 };
 
 /* What placement wants, and why. */
@@ -126,6 +136,8 @@ struct sim_rules {
     struct replica_rules replicas[SIM_NODES_MAX][SIM_RANGES_MAX + 1];
     struct speaker_rules speakers[SIM_HOSTS_MAX][SIM_RANGES_MAX + 1]; /* by group */
     struct call_rules calls[SIM_NODES_MAX][SIM_ROUTERS][CALLS_KEPT];
+    struct shown_key shown[SHOWN_KEPT]; /* a ring */
+    uint64_t shown_total;
     struct promise_rules promises[SIM_HOSTS_MAX][SIM_RANGES_MAX + 1]; /* by group */
     struct known_route {
         uint64_t serial;
@@ -191,6 +203,13 @@ void sim_rules_membership_free(struct range_rules *rules);
 /* rules_placement.c: from one version of a range's descriptor to the next */
 void sim_rules_placed(struct sim *sim, const struct range_descriptor *from,
                       const struct range_descriptor *to);
+
+/* rules_order.c: a node answers a default get, or a read for which it has made a snapshot */
+void sim_rules_order_get(struct sim *sim, const struct sim_node *node,
+                         const struct range_replica *replica, const struct call_rules *call,
+                         const struct range_reply *reply);
+void sim_rules_order_snapshot(struct sim *sim, const struct sim_node *node,
+                              const struct call_rules *call, const struct range_reply *reply);
 
 /* rules_cache.c */
 void sim_rules_dead_spans(const struct sim_node *node, const struct range_worker *worker);

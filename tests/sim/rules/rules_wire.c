@@ -294,6 +294,17 @@ static bool is_early(struct slice encoded, struct arena *arena) {
            command.part->early;
 }
 
+/* Refills `keys`. A follower's read promises no order against snapshots. */
+static struct buf keys_of_default_get(struct buf keys, const struct range_request *request) {
+    buf_clear(&keys);
+    if (request->kind != RANGE_GET || request->read_mode > RANGE_READ_INDEX || request->follower ||
+        request->claim || request->record_id.len > 0)
+        return keys;
+    for (uint32_t i = 0; i < request->key_count; i++)
+        encode_bytes(&keys, request->keys[i]);
+    return keys;
+}
+
 void sim_rules_requests(struct sim *sim, const struct sim_node *node, const struct sim_host *router,
                         struct slice frame) {
     struct decoder calls;
@@ -313,7 +324,8 @@ void sim_rules_requests(struct sim *sim, const struct sim_node *node, const stru
         sim->life.group_prewrites += members > 1;
         sim->life.large_prewrites += members > TXN_PART_MEMBERS_MAX;
         sim->life.early_steps += request.kind == RANGE_WRITE && is_early(request.command, &arena);
-        *call_slot(sim, node, router, call_id) = (struct call_rules){
+        struct call_rules *slot = call_slot(sim, node, router, call_id);
+        *slot = (struct call_rules){
             .call_id = call_id,
             .router_incarnation = router->incarnation,
             .range_id = range_id,
@@ -324,6 +336,8 @@ void sim_rules_requests(struct sim *sim, const struct sim_node *node, const stru
             .floor = RANGE_INITIAL_INDEX +
                      sim->rules->ranges[sim_range_slot(sim, range_id)].applied_count,
             .floor_ts = sim->rules->last_timestamp,
+            .makes_snapshot = request.read_mode == RANGE_READ_AT && request.at == RANGE_AT_NOW,
+            .keys = keys_of_default_get(slot->keys, &request),
             .part = request.kind == RANGE_WRITE && is_part(request.command, &arena)};
     }
     arena_done(&arena);
@@ -333,6 +347,9 @@ static void check_read(struct sim *sim, const struct sim_node *node, const struc
                        const struct range_reply *reply) {
     const struct range_replica *replica = sim_replica_on(node, call->range_id);
     if (!replica) return; /* removed in the turn that served it */
+    if (call->keys.len > 0) sim_rules_order_get(sim, node, replica, call, reply);
+    if (call->makes_snapshot && range_store_role(node->store) != CLUSTER_STANDBY)
+        sim_rules_order_snapshot(sim, node, call, reply);
     if (reply->dated)
         check_dated(sim, node, replica, call, reply);
     else if (replica->applied.applied.index < call->floor)

@@ -1,0 +1,82 @@
+/* One order for all answers, over all keys and ranges: that of the timestamps.
+ *
+ * A write takes place at its timestamp, which is above all that were granted before it came
+ * (rules_wire.c). A snapshot takes place at its own, which is no lower than those. A get of the
+ * newest state has none, so it takes place at the greater of two: the newest timestamp granted
+ * before it came, and the newest version that it shows. That order agrees with real time. It
+ * explains the get unless one of its keys has a further version up to there.
+ *
+ * Such a version may still be on its way when the get is answered. So each get is judged some
+ * hundred gets later, or at the end. */
+#include <inttypes.h>
+
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "tests/memory_engine/memory_engine.h"
+#include "tests/sim/rules/rules.h"
+
+#define RULE "all answers have one order"
+
+/* Of the key's newest version up to `at`, also if that is a deletion. 0: the node has none. */
+static uint64_t version_at(const struct sim_node *node, struct slice key, uint64_t at) {
+    struct buf begin = {0};
+    struct buf end = {0};
+    struct buf found = {0};
+    struct buf row = {0};
+    uint64_t version = 0;
+    mvcc_encode_version_key(&begin, key, at);
+    mvcc_encode_version_key(&end, key, 0);
+    const struct storage_span span = {STORAGE_DATA, slice_from_buf(&begin), slice_from_buf(&end)};
+    if (memory_engine_peek_first(node->host.engine, &span, &found, &row))
+        ASSERT(mvcc_decode_version_key(slice_from_buf(&found), &row, &version) == STATUS_OK);
+    buf_done(&begin);
+    buf_done(&end);
+    buf_done(&found);
+    buf_done(&row);
+    return version;
+}
+
+static void judge(struct sim *sim, const struct shown_key *shown) {
+    if (!shown->node || !shown->node->host.up || sim->rules->history_broken) return;
+    const uint64_t version = version_at(shown->node, slice_from_buf(&shown->key), shown->at);
+    if (version > shown->version)
+        sim_broken(sim, RULE,
+                   "node %u has shown version %" PRIu64 " to a get that takes place at %" PRIu64
+                   ", but the key has version %" PRIu64,
+                   shown->node->host.number, shown->version, shown->at, version);
+}
+
+void sim_rules_order_get(struct sim *sim, const struct sim_node *node,
+                         const struct range_replica *replica, const struct call_rules *call,
+                         const struct range_reply *reply) {
+    uint64_t at = call->floor_ts;
+    for (uint32_t i = 0; i < reply->row_count; i++)
+        at = max_u64(at, reply->rows[i].version);
+    struct decoder keys = decoder_make(slice_from_buf(&call->keys));
+    for (uint32_t i = 0; i < reply->row_count; i++) {
+        struct shown_key *shown = &sim->rules->shown[sim->rules->shown_total++ % SHOWN_KEPT];
+        const struct slice key = decode_bytes(&keys);
+        ASSERT(!keys.failed);
+        judge(sim, shown);
+        buf_assign(&shown->key, key);
+        shown->node = node;
+        shown->at = at;
+        shown->version = reply->rows[i].version;
+        /* An absent key shows its deletion, which may have been swept. */
+        if (shown->version == 0)
+            shown->version = max_u64(version_at(node, key, at), replica->range_state.safe_point);
+    }
+}
+
+void sim_rules_order_snapshot(struct sim *sim, const struct sim_node *node,
+                              const struct call_rules *call, const struct range_reply *reply) {
+    if (reply->as_of < call->floor_ts)
+        sim_broken(sim, RULE,
+                   "node %u has made a snapshot at %" PRIu64 ", %" PRIu64 " was granted before",
+                   node->host.number, reply->as_of, call->floor_ts);
+}
+
+void sim_rules_order_end(struct sim *sim) {
+    for (uint32_t i = 0; i < SHOWN_KEPT; i++)
+        judge(sim, &sim->rules->shown[i]);
+}
