@@ -39,6 +39,7 @@ test_sources = files(
   'peers/unfit_test.c',
   'peers/quiet_test.c',
   'read/deleted_keys_test.c',
+  'read/in_flight_test.c',
   'read/read_at_test.c',
   'read/scan_ahead_test.c',
   'read/counted_test.c',
