@@ -78,7 +78,7 @@ void range_read_at_answered(struct range_worker *worker, bool has_timestamp) {
     LIST_FOR_EACH_SAFE (node, &worker->reads->timed) {
         struct range_pending *pending = range_pending_of(node);
         const uint64_t newest_ts = newest_for(pending);
-        if (pending->answer > worker->oracle.answered) return; /* they came in order */
+        if (pending->answer > worker->oracle.answered) continue;
         list_remove(&pending->link);
         const bool is_snapshot = pending->at != 0;
         if (pending->at == RANGE_AT_NOW) pending->at = newest_ts;
@@ -97,7 +97,7 @@ void range_read_at_refuse_late(struct range_worker *worker) {
     if (list_empty(&worker->reads->timed) || !range_propose_oracle_late(worker, &text)) return;
     LIST_FOR_EACH_SAFE (node, &worker->reads->timed) {
         struct range_pending *pending = range_pending_of(node);
-        if (pending->at == 0 && !range_propose_has_waiting(pending->replica)) {
+        if (pending->at == 0 && !range_propose_has_asked(pending->replica)) {
             list_remove(&pending->link);
             fence(pending);
         } else {

@@ -150,7 +150,20 @@ void range_read_indexed(struct range_replica *replica, const struct raft_read_st
     }
 }
 
+/* The next leader may never reach an index of this one's that is not committed. */
+static void refuse_behind_uncommitted(struct range_replica *replica) {
+    if (list_empty(&replica->reads->indexed)) return;
+    struct raft_view view;
+    raft_view(replica->raft, &view);
+    LIST_FOR_EACH_SAFE (node, &replica->reads->indexed) {
+        struct range_pending *pending = range_pending_of(node);
+        if (pending->index_least > view.commit)
+            range_pending_refuse(pending, RANGE_REPLY_NOT_LEADER);
+    }
+}
+
 void range_read_step_down(struct range_replica *replica) {
+    refuse_behind_uncommitted(replica);
     range_read_at_refuse(replica);
     range_pending_refuse_all(&replica->reads->unindexed, RANGE_REPLY_NOT_LEADER);
     while (replica->reads->round_count > 0)

@@ -7,7 +7,10 @@
  * A command is in flight from the request for its timestamp. While it waits, it is counted in a
  * slot for each of its keys. Once it is proposed, those slots keep its timestamp, which the
  * replica's last applied command passes in the end, whether or not anybody waits for the answer.
- * Keys share slots, so a get may wait in vain, but only while its own range has a write in flight.
+ *
+ * Keys share the slots of their worker, so a get may wait in vain. A range that is stuck, or seldom
+ * written, would find newer timestamps of its neighbours in nearly all of them. So each replica
+ * also has a small filter of what it has written since it last had nothing in flight.
  */
 #include "range/requests/internal.h"
 
@@ -37,10 +40,32 @@ void range_in_flight_note(struct range_pending *pending, const struct txn_comman
         slots[i] = slot_of(command->ops[i].key);
 }
 
-void range_in_flight_enter(const struct range_pending *pending, struct range_worker *worker) {
+static bool has_proposed(const struct range_replica *replica) {
+    return replica->commands->stamped_ts > replica->applied.last_commit_ts;
+}
+
+static void count_at(struct range_worker *worker, const struct range_pending *pending) {
     const uint16_t *slots = slots_of(&pending->written);
     for (uint32_t i = 0; i < pending->written.count; i++)
         worker->commands->in_flight[slots[i]].waiting++;
+}
+
+static uint32_t byte_of(uint16_t slot) {
+    return slot / 8U % RANGE_IN_FLIGHT_FILTER_BYTES;
+}
+
+static uint8_t bit_of(uint16_t slot) {
+    return (uint8_t)(1U << (slot % 8U));
+}
+
+void range_in_flight_enter(const struct range_pending *pending) {
+    struct range_replica_commands *commands = pending->replica->commands;
+    const uint16_t *slots = slots_of(&pending->written);
+    if (commands->waiting_count == 0 && !has_proposed(pending->replica))
+        memset(commands->written, 0, sizeof(commands->written));
+    for (uint32_t i = 0; i < pending->written.count; i++)
+        commands->written[byte_of(slots[i])] |= bit_of(slots[i]);
+    count_at(pending->replica->worker, pending);
 }
 
 void range_in_flight_leave(const struct range_pending *pending, uint64_t stamped_ts) {
@@ -57,7 +82,7 @@ void range_in_flight_leave(const struct range_pending *pending, uint64_t stamped
 void range_in_flight_move(struct range_replica *replica, struct range_worker *to) {
     LIST_FOR_EACH (link, &replica->commands->waiting) {
         range_in_flight_leave(range_pending_of(link), 0);
-        range_in_flight_enter(range_pending_of(link), to);
+        count_at(to, range_pending_of(link));
     }
     replica->commands->moved_ts = replica->commands->stamped_ts;
 }
@@ -69,13 +94,15 @@ enum range_flight range_in_flight(const struct range_replica *replica, const str
     const uint64_t applied_ts = replica->applied.last_commit_ts;
     const bool has_asked =
         commands->waiting_count > 0 && worker->oracle.answered < worker->oracle.asked;
-    const bool has_proposed = commands->stamped_ts > applied_ts;
-    if (!has_asked && !has_proposed) return RANGE_FLIGHT_NONE;
-    bool is_in_log = commands->moved_ts > applied_ts;
+    const bool has_logged = has_proposed(replica);
+    if (!has_asked && !has_logged) return RANGE_FLIGHT_NONE;
+    bool is_in_log = false;
     for (uint32_t i = 0; i < count; i++) {
-        const struct range_in_flight_slot *slot = &worker->commands->in_flight[slot_of(keys[i])];
+        const uint16_t at = slot_of(keys[i]);
+        const struct range_in_flight_slot *slot = &worker->commands->in_flight[at];
+        if (!(commands->written[byte_of(at)] & bit_of(at))) continue;
         if (has_asked && slot->waiting > 0) return RANGE_FLIGHT_ASKED;
-        is_in_log |= has_proposed && slot->stamped_ts > applied_ts;
+        is_in_log |= has_logged && max_u64(slot->stamped_ts, commands->moved_ts) > applied_ts;
     }
     return is_in_log ? RANGE_FLIGHT_IN_LOG : RANGE_FLIGHT_NONE;
 }

@@ -70,14 +70,15 @@ const struct range_reply *range_hide_bounds(struct range_worker *worker,
 /* ---- in_flight.c ---- */
 
 #define RANGE_IN_FLIGHT_SLOTS 8192U
+#define RANGE_IN_FLIGHT_FILTER_BYTES 32U
 
 struct range_in_flight_slot {
     uint64_t stamped_ts; /* of the newest command that was proposed with such a key */
     uint32_t waiting;    /* such keys of commands that wait for a timestamp */
 };
 
-/* The command begins to wait for a timestamp at that worker, and ends: 0, if it gets none. */
-void range_in_flight_enter(const struct range_pending *pending, struct range_worker *worker);
+/* The command is about to wait for a timestamp; and ends that wait, with 0 if it gets none. */
+void range_in_flight_enter(const struct range_pending *pending);
 void range_in_flight_leave(const struct range_pending *pending, uint64_t stamped_ts);
 
 /* ---- pipeline.c ---- */
@@ -141,7 +142,8 @@ struct range_replica_commands {
     uint64_t last_proposed_ts; /* of the present leadership; 0: none */
     uint64_t stamped_ts;       /* likewise, but only a command raises it */
     uint64_t moved_ts;         /* up to here, its commands are in the slots of another worker */
-    struct range_reservation *reservation; /* NULL: none */
+    uint8_t written[RANGE_IN_FLIGHT_FILTER_BYTES]; /* in_flight.c */
+    struct range_reservation *reservation;         /* NULL: none */
 };
 
 struct range_ask {

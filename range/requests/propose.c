@@ -60,6 +60,7 @@ void range_propose_enqueue(struct range_pending *pending) {
     ASSERT(pending->state == RANGE_PENDING_WAITING);
     ASSERT_CMP(pending->first_ask, ==, 0);
     pending->since_us = replica->worker->now_us;
+    range_in_flight_enter(pending);
     list_insert_before(place_for(pending), &pending->link);
     if (replica->commands->waiting_count == 0)
         list_push_back(&replica->worker->commands->waiting, &replica->commands->in_waiting);
@@ -68,12 +69,13 @@ void range_propose_enqueue(struct range_pending *pending) {
     replica->commands->pending_bytes += pending->bytes.len;
     replica->worker->clients->pending_bytes += pending->bytes.len;
     range_overload_enter(pending);
-    range_in_flight_enter(pending, replica->worker);
     range_delay_enqueued(pending);
 }
 
-bool range_propose_has_waiting(const struct range_replica *replica) {
-    return replica->commands->waiting_count > 0;
+bool range_propose_has_asked(const struct range_replica *replica) {
+    LIST_FOR_EACH (link, &replica->commands->waiting)
+        if (range_pending_of(link)->first_ask != 0) return true;
+    return false;
 }
 
 uint64_t range_propose_oracle_wait_us(const struct range_worker *worker) {

@@ -273,7 +273,8 @@ uint64_t range_propose_oracle_wait_us(const struct range_worker *worker);
 /* What a slow or distant oracle adds to any patience with it: twice the time of its last answer. */
 uint64_t range_propose_oracle_allowance_us(const struct range_worker *worker);
 void range_propose_ask(struct range_worker *worker);
-bool range_propose_has_waiting(const struct range_replica *replica); /* for a timestamp */
+/* Whether a command waits for a timestamp that has been asked for. */
+bool range_propose_has_asked(const struct range_replica *replica);
 /* Whether the oracle's answer is overdue. If so, appends to `why` what clients are told. */
 bool range_propose_oracle_late(const struct range_worker *worker, struct buf *why);
 /* The oracle's answer. False: it has brought no timestamp. */

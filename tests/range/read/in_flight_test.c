@@ -79,3 +79,23 @@ Test(range_in_flight, a_write_in_the_log_holds_up_gets_at_the_next_worker) {
     solo_run_us(SOLO_SECOND_US);
     expect_value(written, "new");
 }
+
+Test(range_in_flight, the_writes_of_a_neighbour_hold_up_no_get_of_a_stuck_range) {
+    start_with_old_values();
+    solo_ignore(RAFT_MSG_APPEND);
+    solo_ask(solo_put("a", "new"));
+    solo_ask(solo_put_many('h', 5000, "new"));
+    unsigned waiting = 0;
+    for (unsigned i = 0; i < 50; i++)
+        waiting += (int)get(solo_key('c', i))->code == SOLO_WAITS;
+    cr_assert_leq(waiting, 2);
+}
+
+Test(range_in_flight, a_deposed_leader_sends_on_the_gets_that_wait_for_its_log) {
+    start_with_old_values();
+    solo_ignore(RAFT_MSG_APPEND);
+    solo_ask(solo_put("a", "new"));
+    const struct range_reply *written = get("a");
+    solo_depose(SOLO_LEFT);
+    SOLO_EXPECT(written, RANGE_REPLY_NOT_LEADER);
+}
