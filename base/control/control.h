@@ -66,7 +66,8 @@ static inline bool history_hold_is_broken_feed(const struct history_hold *hold) 
 
 /* The hold of a long scan has a backup's kind. ACQUIRE does
  * nothing while its `ts` is young, and later takes or renews it. It is removed once nobody has
- * renewed it for HISTORY_HOLD_SCAN_IDLE_MS. */
+ * renewed it for HISTORY_HOLD_SCAN_IDLE_MS. A client's snapshot has such a hold too, and asks with
+ * `must_hold`. */
 static inline bool history_hold_is_of_scan(const struct history_hold *hold) {
     return hold->kind == HISTORY_HOLD_BACKUP &&
            slice_has_prefix(hold->name, SLICE_LITERAL(HISTORY_HOLD_SCAN_PREFIX));
@@ -148,6 +149,9 @@ struct control_request {
         uint64_t digest;       /* BACKUP; 0: none is known */
         uint64_t more_parts;   /* RESTORE_FINISH, FOLLOW: 1 if another page of `backup` follows */
         uint64_t is_delegated; /* ROLE, DEMOTE: placement sets 1 if the caller lacks admin */
+        /* ACQUIRE of a scan's hold, with FEATURE_HELD_SNAPSHOTS: 1 if OK has to mean that it is
+         * held. INVALID: `ts` is older than HISTORY_HOLD_LIFETIME_MS. */
+        uint64_t must_hold;
     };
     union {
         uint64_t restore_id; /* RESTORE_*: not 0, and the same for the same backup and moment */

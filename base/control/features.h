@@ -22,12 +22,13 @@
     "(docs/upgrading.md)"
 
 /* Enumerator, first cluster version, and what a refusal calls it. */
-#define FEATURES(X)                                                       \
-    X(INTERVAL_CLAIMS, 11, "locked scans that wait for each other")       \
-    X(LEDGER_BARS, 11, "lasting bars on the ledgers of recovered ranges") \
-    X(ODD_REPLICAS, 11, "comparisons that name the replica that differs") \
-    X(RETIRED_NODES, 11, "refusals of the certificates of removed nodes") \
-    X(COMPARED_OPERATIONS, 11, "records that hold a repeat to its first operations")
+#define FEATURES(X)                                                                  \
+    X(INTERVAL_CLAIMS, 11, "locked scans that wait for each other")                  \
+    X(LEDGER_BARS, 11, "lasting bars on the ledgers of recovered ranges")            \
+    X(ODD_REPLICAS, 11, "comparisons that name the replica that differs")            \
+    X(RETIRED_NODES, 11, "refusals of the certificates of removed nodes")            \
+    X(COMPARED_OPERATIONS, 11, "records that hold a repeat to its first operations") \
+    X(HELD_SNAPSHOTS, 11, "held snapshots")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };

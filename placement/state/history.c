@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/control/features.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "placement/state/versions.h"
@@ -177,6 +178,9 @@ enum status placement_history_check_request(const struct placement_control *cont
     else if (max_u64(asked->ts, asked->progress_ts) > control->now_ts)
         buf_printf(why, "version %" PRIu64 " is in this cluster's future: choose an earlier one",
                    max_u64(asked->ts, asked->progress_ts));
+    else if (is_of_scan(asked) && control->request.must_hold &&
+             age_ms(asked->ts, control->now_ts) >= HISTORY_HOLD_LIFETIME_MS)
+        buf_printf(why, "its version has reached the limit of 24 hours: take a new snapshot");
     else
         return STATUS_OK;
     return STATUS_INVALID;
@@ -243,9 +247,11 @@ bool placement_history_can_skip(const struct placement_history *history,
     if (control->request.op != CONTROL_ACQUIRE || !is_of_scan(asked)) return false;
     const struct history_hold *hold = placement_history_find(history, asked->name);
     if (hold)
-        return age_ms(hold->moved_ts, control->now_ts) < SCAN_RENEWAL_MS &&
+        return hold->state == HISTORY_HOLD_ACTIVE &&
+               age_ms(hold->moved_ts, control->now_ts) < SCAN_RENEWAL_MS &&
                !changes_routers(hold, asked) &&
                (hold->note.len > 0 || has_short_life(hold) == has_short_life(asked));
+    if (control->request.must_hold) return false;
     uint64_t age = age_ms(asked->ts, control->now_ts);
     return age < young_ms || age >= HISTORY_HOLD_LIFETIME_MS || asked->ts < history->permitted_ts ||
            !has_share(history, asked);
@@ -276,6 +282,14 @@ static enum status check_name_free(const struct placement_history *history,
 static enum status check_share(const struct placement_history *history,
                                const struct history_hold *asked, struct buf *why) {
     if (has_share(history, asked)) return STATUS_OK;
+    if (is_of_scan(asked)) {
+        buf_printf(
+            why,
+            "a user's snapshots, long scans and feeds may hold %u versions, and those of all "
+            "users %u: close one, or share its version",
+            HISTORY_HOLDS_OF_TENANT_MAX, HISTORY_HOLDS_OF_ALL_TENANTS_MAX);
+        return STATUS_TOO_LARGE;
+    }
     buf_printf(why,
                "without the permission backup on the whole cluster, a user may have %u feeds, and "
                "all such users together %u: `flotilla feed drop NAME --forget`",
@@ -299,13 +313,29 @@ static bool make_room(struct placement_history *history, const struct history_ho
     return oldest != NULL;
 }
 
+/* If a user has no room for a new scan or snapshot, the one of its own that ended first gives way.
+ * Otherwise a program could take only a few snapshots in PLACEMENT_SCAN_END_MS. NULL: none does. */
+static struct history_hold *find_displaced(const struct placement_history *history,
+                                           const struct history_hold *asked) {
+    if (!is_of_scan(asked) || has_share(history, asked)) return NULL;
+    struct history_hold *first = NULL;
+    for (uint32_t i = 0; i < history->hold_count; i++) {
+        struct history_hold *hold = &history->holds[i];
+        if (!is_of_scan(hold) || !has_short_life(hold) || is_out_of_reach(hold, asked)) continue;
+        if (!first || hold->moved_ts < first->moved_ts) first = hold;
+    }
+    return first;
+}
+
 static enum status acquire(struct placement_history *history, const struct history_hold *asked,
                            uint64_t now_ts, uint32_t cluster_version, struct buf *why) {
     struct history_hold *hold = placement_history_find(history, asked->name);
     uint64_t permitted_ts = permitted_at(history, now_ts), ts = asked->ts;
     if (ts == 0) ts = hold ? hold->ts : now_ts;
     enum status status = check_name_free(history, asked, why);
-    if (status == STATUS_OK && !hold) status = check_share(history, asked, why);
+    const bool may_displace = !hold && feature_is_on(FEATURE_HELD_SNAPSHOTS, cluster_version);
+    struct history_hold *displaced = may_displace ? find_displaced(history, asked) : NULL;
+    if (status == STATUS_OK && !hold && !displaced) status = check_share(history, asked, why);
     if (status != STATUS_OK) return status;
     if (ts < permitted_ts) {
         buf_printf(why,
@@ -314,6 +344,7 @@ static enum status acquire(struct placement_history *history, const struct histo
                    NAME_OF(asked), ts, permitted_ts);
         return STATUS_COMPACTED;
     }
+    if (displaced) placement_history_erase(history, displaced);
     if (!hold && !make_room(history, asked)) {
         buf_printf(why,
                    "there are %u history holds, which is the limit: `flotilla admin holds drop`",

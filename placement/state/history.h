@@ -129,7 +129,8 @@ enum status placement_history_check_request(const struct placement_control *cont
  * lifetime that ends PLACEMENT_SCAN_END_MS from now. Members of every release apply that alike. */
 void placement_history_limit_ended_scan(struct placement_control *control);
 /* Whether it is a scan's ACQUIRE that is not worth an entry of the log: it repeats a recent one,
- * or its timestamp is younger than `young_ms`, or too old to be kept, or its user has no room. */
+ * or its timestamp is younger than `young_ms`, or too old to be kept, or its user has no room. With
+ * `must_hold`, only a repeat is skipped. */
 bool placement_history_can_skip(const struct placement_history *history,
                                 const struct placement_control *control, uint64_t young_ms);
 /* Applies one of these four. A refusal appends a sentence and changes nothing. */

@@ -402,3 +402,45 @@ Test(placement_holds, a_shared_hold_ends_with_the_scans_of_the_last_router) {
     tell_of_scan(hold, "router-2", true);
     cr_assert_gt(beat_for_ms(PLACEMENT_SCAN_END_MS + RETENTION_MS), hold.ts);
 }
+
+/* ---- snapshots ---- */
+
+static enum status hold_snapshot(struct history_hold hold) {
+    return control((struct control_request){.op = CONTROL_ACQUIRE, .hold = hold, .must_hold = 1});
+}
+
+Test(placement_holds, a_snapshot_is_held_at_once_and_up_to_its_limit) {
+    const struct history_hold hold = scan_of("tess");
+    cr_assert(hold_snapshot(hold) == STATUS_OK && reply.hold_count == 1);
+    cr_assert_leq(beat_for_ms(4 * RETENTION_MS), hold.ts);
+    switch_off_for_ms(HISTORY_HOLD_LIFETIME_MS);
+    cr_assert_gt(beat_for_ms(RETENTION_MS), hold.ts);
+    cr_assert_eq(hold_snapshot(hold), STATUS_INVALID);
+}
+
+Test(placement_holds, only_an_ended_snapshot_of_the_same_user_gives_way) {
+    struct history_hold hold = scan_of("tess");
+    char name[16];
+    for (uint32_t i = 0; i <= HISTORY_HOLDS_OF_TENANT_MAX; i++) {
+        snprintf(name, sizeof(name), HISTORY_HOLD_SCAN_PREFIX "%u", i);
+        hold.name = slice_from_text(name);
+        cr_assert_eq(hold_snapshot(hold),
+                     i < HISTORY_HOLDS_OF_TENANT_MAX ? STATUS_OK : STATUS_TOO_LARGE);
+    }
+    struct history_hold ended = hold;
+    ended.progress_ts = hold.ts;
+    ended.name = TEXT(HISTORY_HOLD_SCAN_PREFIX "other");
+    ended.tenant = TEXT("otto");
+    cr_assert_eq(hold_snapshot(ended), STATUS_OK);
+    ended.name = TEXT(HISTORY_HOLD_SCAN_PREFIX "0");
+    ended.tenant = hold.tenant;
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, ended), STATUS_OK);
+    cr_assert_eq(hold_snapshot(hold), STATUS_TOO_LARGE, "0.7.0 would not apply it alike");
+    commit_command((struct placement_command){
+        .kind = PLACEMENT_FINALIZE, .cluster_version = feature_version(FEATURE_HELD_SNAPSHOTS)});
+    cr_assert_eq(hold_snapshot(hold), STATUS_OK);
+    hold.name = ended.name;
+    cr_assert_eq(hold_snapshot(hold), STATUS_TOO_LARGE);
+    cr_assert_eq(on_hold(CONTROL_LIST, feed("a")), STATUS_OK);
+    cr_assert_eq(reply.hold_count, HISTORY_HOLDS_OF_TENANT_MAX + 1);
+}
