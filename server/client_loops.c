@@ -59,7 +59,7 @@ static void open_loop(struct client_loop *client, const struct client_loops_firs
     client->service =
         kv_service_new(client->loop, branch, router_runtime_router(client->runtime), &ledger_layer);
     kv_service_give_hints(client->service, router_runtime_nodes(client->runtime));
-    kv_service_tell_role(client->service, router_runtime_placement(client->runtime));
+    kv_service_use_placement(client->service, router_runtime_placement(client->runtime));
     kv_service_set_ready(client->service, !first->router->beside_store);
 }
 

@@ -504,7 +504,7 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         process->service = kv_service_new(process->daemon.loop, process->daemon.server,
                                           router_runtime_router(process->router), &ledger_layer);
         kv_service_give_hints(process->service, router_runtime_nodes(process->router));
-        kv_service_tell_role(process->service, router_runtime_placement(process->router));
+        kv_service_use_placement(process->service, router_runtime_placement(process->router));
         /* The port is open while placement is asked who this is; the router is not asked before
          * that is known, nor before the store is there. */
         kv_service_set_ready(process->service, false);

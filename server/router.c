@@ -163,7 +163,7 @@ static enum status open_router(void *ctx, struct buf *error) {
     process->service = kv_service_new(process->daemon.loop, process->daemon.server,
                                       router_runtime_router(process->runtime), &ledger_layer);
     kv_service_give_hints(process->service, router_runtime_nodes(process->runtime));
-    kv_service_tell_role(process->service, router_runtime_placement(process->runtime));
+    kv_service_use_placement(process->service, router_runtime_placement(process->runtime));
     const struct client_loops_first first = {.loop = process->daemon.loop,
                                              .server = process->daemon.server,
                                              .router = &config,

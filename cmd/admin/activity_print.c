@@ -7,9 +7,10 @@ const char *activity_kind_name(enum rpc_activity_kind kind) {
                                         [RPC_ACTIVITY_LOCK] = "lock",
                                         [RPC_ACTIVITY_WATCH] = "watch",
                                         [RPC_ACTIVITY_SCAN] = "scan",
-                                        [RPC_ACTIVITY_HELD_LOCK] = "held-lock"};
-    return kind >= RPC_ACTIVITY_TRANSACTION && kind <= RPC_ACTIVITY_HELD_LOCK ? names[kind]
-                                                                              : "other";
+                                        [RPC_ACTIVITY_HELD_LOCK] = "held-lock",
+                                        [RPC_ACTIVITY_SNAPSHOT] = "snapshot"};
+    return kind >= RPC_ACTIVITY_TRANSACTION && kind <= RPC_ACTIVITY_SNAPSHOT ? names[kind]
+                                                                             : "other";
 }
 
 static const char *state_name(enum rpc_activity_state state) {

@@ -34,7 +34,7 @@ static const struct config_option option_list[] = {
     OPTION("of-client", CONFIG_TEXT, name, "", "", 0, 0,
            "only those of programs that give themselves this name"),
     OPTION("kind", CONFIG_TEXT, kind, "", "", 0, 0,
-           "only those of this kind: transaction, lock, held-lock, watch or scan"),
+           "only those of this kind: transaction, lock, held-lock, watch, scan or snapshot"),
     OPTION("min-age-ms", CONFIG_U64, min_age_ms, "0", "ms", 0, UINT32_MAX,
            "only those that have been open for this long"),
     OPTION("min-idle-ms", CONFIG_U64, min_idle_ms, "0", "ms", 0, UINT32_MAX,
@@ -53,7 +53,7 @@ static const struct config_option option_list[] = {
 static const struct config_table activity_options_table = {
     .command = COMMAND,
     .synopsis =
-        "Lists the transactions, locks, watches and long scans that are open at all "
+        "Lists the transactions, locks, watches, long scans and snapshots that are open at all "
         "nodes and routers. With `end`, it ends those with the given ids, or all of --of-user or "
         "--of-client; that needs the permission admin. A commit that is under way is left alone. "
         "Keys that you may not read are redacted. Exits with 0 only if every server answers, and "
@@ -95,7 +95,7 @@ struct activity_command {
 /* ---- what is asked for ---- */
 
 static bool is_kind(const char *name) {
-    for (enum rpc_activity_kind kind = RPC_ACTIVITY_TRANSACTION; kind <= RPC_ACTIVITY_HELD_LOCK;
+    for (enum rpc_activity_kind kind = RPC_ACTIVITY_TRANSACTION; kind <= RPC_ACTIVITY_SNAPSHOT;
          kind++)
         if (strcmp(name, activity_kind_name(kind)) == 0) return true;
     return false;
@@ -106,7 +106,7 @@ static const char *read_operands(struct activity_command *command) {
     const struct activity_options *options = &command->options;
     const struct config_list *operands = &options->operands;
     if (options->kind[0] && !is_kind(options->kind))
-        return "--kind must be transaction, lock, held-lock, watch or scan";
+        return "--kind must be transaction, lock, held-lock, watch, scan or snapshot";
     command->of = caller_make(SLICE_EMPTY, SLICE_EMPTY, slice_from_text(options->name));
     if (operands->count == 0) return NULL;
     if (strcmp(operands->items[0].text, "end") != 0)

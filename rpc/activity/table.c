@@ -62,7 +62,8 @@ const char *rpc_activity_end_text(enum rpc_activity_kind kind, enum reason reaso
         [RPC_ACTIVITY_LOCK] = "the wait for the lock" BY_OPERATOR,
         [RPC_ACTIVITY_WATCH] = "the watch" BY_OPERATOR,
         [RPC_ACTIVITY_SCAN] = "the scan" BY_OPERATOR,
-        [RPC_ACTIVITY_HELD_LOCK] = "the watch of the held lock" BY_OPERATOR};
+        [RPC_ACTIVITY_HELD_LOCK] = "the watch of the held lock" BY_OPERATOR,
+        [RPC_ACTIVITY_SNAPSHOT] = "the snapshot" BY_OPERATOR};
     if (reason == REASON_ENDED) return texts[kind];
     return "the transaction was ended because it held locks while idle for longer than the "
            "cluster's idle-lock-timeout; this attempt changed nothing. Do slow work before you "

@@ -22,6 +22,7 @@ enum rpc_activity_kind {
     RPC_ACTIVITY_WATCH,
     RPC_ACTIVITY_SCAN,
     RPC_ACTIVITY_HELD_LOCK, /* sent as a WATCH with `holds_lock`, of which older commands warn */
+    RPC_ACTIVITY_SNAPSHOT,
 };
 
 enum rpc_activity_state {
@@ -80,7 +81,7 @@ static inline void rpc_activity_view_add(struct rpc_activity_view *view,
 /* A static sentence for the client of an activity that has ended for REASON_ENDED or REASON_IDLE.
  */
 const char *rpc_activity_end_text(enum rpc_activity_kind kind, enum reason reason);
-/* Ends the stream of a watch, or of a wait for a lock. */
+/* Ends the stream of a watch, a snapshot, or a wait for a lock. */
 void rpc_activity_end_stream(const struct rpc_activity *activity, struct rpc_stream *stream);
 /* Logs that it has been ended, with its client. */
 void rpc_activity_log_end(const struct rpc_activity *activity, enum reason reason);

@@ -109,6 +109,8 @@
     X(split_keys_request, SMALL_BYTES, 0, SLACK)                                                   \
     X(current_version_request, SMALL_BYTES, 0, SLACK)                                              \
     X(current_version_response, SMALL_BYTES, 0, SLACK)                                             \
+    X(hold_snapshot_request, SMALL_BYTES, 0, SLACK)                                                \
+    X(hold_snapshot_response, SMALL_BYTES, 0, SLACK)                                               \
     X(split_keys_response, RPC_MESSAGE_BYTES_MAX, KEYS_ELEMENTS, KEYS_ELEMENTS + SLACK)            \
     X(role_request, SMALL_BYTES, 0, SLACK)                                                         \
     X(role_response, SMALL_BYTES, 0, SLACK)                                                        \

@@ -141,6 +141,13 @@ enum router_code kv_access_check_span(const struct kv_caller *caller,
     return deny(caller, &check, error);
 }
 
+enum router_code kv_access_check_reader(const struct kv_caller *caller, struct buf *error) {
+    const struct access_policy *policy = check_of(caller).policy;
+    if (caller->user.len > 0 && policy && access_allows_some_key(policy, caller->user, ACCESS_READ))
+        return ROUTER_OK;
+    return kv_access_check_span(caller, ACCESS_READ, SLICE_EMPTY, SLICE_EMPTY, error);
+}
+
 enum router_code kv_access_check_all_keys(const struct kv_caller *caller, struct buf *error) {
     return kv_access_check_span(caller, ACCESS_WRITE, SLICE_EMPTY, SLICE_EMPTY, error);
 }

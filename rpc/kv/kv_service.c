@@ -105,6 +105,7 @@ struct kv_service {
     const struct kv_layer *layer; /* NULL: none */
     void *layer_service;
     struct role_service *role;
+    struct snapshot_service *snapshots;
     struct list_node pipes;
     struct list_node dirty;
     struct kv_intake intake;
@@ -674,8 +675,10 @@ void kv_service_give_hints(struct kv_service *service, const struct rpc_node_cli
     service->nodes = nodes;
 }
 
-void kv_service_tell_role(struct kv_service *service, struct placement_client *placement) {
+void kv_service_use_placement(struct kv_service *service, struct placement_client *placement) {
     service->role = role_service_new(&service->backend, placement);
+    service->snapshots =
+        snapshot_service_new(&service->backend, placement, &service->stream_refusal);
 }
 
 void kv_service_set_ready(struct kv_service *service, bool ready) {
@@ -705,6 +708,7 @@ void kv_service_free(struct kv_service *service) {
     lock_service_free(service->locks);
     statement_service_free(service->statements);
     role_service_free(service->role);
+    snapshot_service_free(service->snapshots);
     watch_service_free(service->watches);
     while (service->spare) {
         struct pending *pending = service->spare;

@@ -27,8 +27,8 @@ void kv_service_free(struct kv_service *service);
 /* Before the server starts: pipes that ask for hints get them (rpc/kv/hinter.h). `nodes` is that of
  * the router, and is used only while a pipe is open. */
 void kv_service_give_hints(struct kv_service *service, const struct rpc_node_client *nodes);
-/* Likewise: adds the method Role, which asks `placement`. Free that before the service. */
-void kv_service_tell_role(struct kv_service *service, struct placement_client *placement);
+/* Likewise: adds Role and HoldSnapshot, which ask `placement`. Free that before the service. */
+void kv_service_use_placement(struct kv_service *service, struct placement_client *placement);
 
 /* Ready at first. While it is not, every new call and stream is refused with UNAVAILABLE, so that
  * clients go elsewhere: a router beside a store must not be asked before it has that store. */

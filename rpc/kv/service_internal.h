@@ -95,6 +95,8 @@ enum router_code kv_access_check_read(const struct kv_caller *caller, struct sli
 enum router_code kv_access_check_span(const struct kv_caller *caller,
                                       enum access_permission permission, struct slice start,
                                       struct slice end, struct buf *error);
+/* For a call that any reader may make, whichever keys it may read. */
+enum router_code kv_access_check_reader(const struct kv_caller *caller, struct buf *error);
 /* For a call that affects the keys of all users, and so needs the permission to write them all. */
 enum router_code kv_access_check_all_keys(const struct kv_caller *caller, struct buf *error);
 /* For a choice between two ways to serve a call, so a no is not audited. */
@@ -127,6 +129,13 @@ struct placement_client;
 struct role_service *role_service_new(const struct kv_backend *backend,
                                       struct placement_client *placement);
 void role_service_free(struct role_service *service); /* NULL is fine */
+
+/* snapshot_service.c: KeyValue.HoldSnapshot; likewise, and after the router. New calls get the
+ * borrowed `refusal` while that is not OK. */
+struct snapshot_service *snapshot_service_new(const struct kv_backend *backend,
+                                              struct placement_client *placement,
+                                              const struct rpc_status *refusal);
+void snapshot_service_free(struct snapshot_service *service); /* NULL is fine */
 
 /* span_service.c: answers a call of KeyValue.DeleteSpan, now or later. Threads: the loop thread. */
 void kv_delete_span(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);

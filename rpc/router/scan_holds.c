@@ -12,22 +12,27 @@ static struct slice user_of(const struct rpc_scan_hold_slot *slot) {
     return slice_make(slot->user, slot->user_len);
 }
 
+struct control_request rpc_scan_hold_request(uint64_t version, struct slice user,
+                                             const uint64_t *holder, bool has_ended,
+                                             struct buf *name) {
+    buf_printf(name, HISTORY_HOLD_SCAN_PREFIX "%" PRIu64 "/", version);
+    for (size_t i = 0; i < user.len; i++) /* no hold's name has the one, and no user's the other */
+        buf_append_byte(name, user.data[i] == '@' ? '/' : user.data[i]);
+    return (struct control_request){.op = CONTROL_ACQUIRE,
+                                    .hold = {.name = slice_from_buf(name),
+                                             .kind = HISTORY_HOLD_BACKUP,
+                                             .owner = 1, /* all routers renew it alike */
+                                             .ts = version,
+                                             .progress_ts = has_ended ? version : 0,
+                                             .note = slice_make(holder, sizeof(*holder)),
+                                             .tenant = user}};
+}
+
 static void ask(const struct rpc_scan_holds *holds, struct rpc_scan_hold_slot *slot,
                 uint64_t now_us) {
-    const struct slice user = user_of(slot);
-    const struct slice id = slice_make(&holds->router_id, sizeof(holds->router_id));
     struct buf name = {0};
-    buf_printf(&name, HISTORY_HOLD_SCAN_PREFIX "%" PRIu64 "/", slot->version);
-    for (size_t i = 0; i < user.len; i++) /* no hold's name has the one, and no user's the other */
-        buf_append_byte(&name, user.data[i] == '@' ? '/' : user.data[i]);
-    const struct control_request request = {.op = CONTROL_ACQUIRE,
-                                            .hold = {.name = slice_from_buf(&name),
-                                                     .kind = HISTORY_HOLD_BACKUP,
-                                                     .owner = 1, /* all routers renew it alike */
-                                                     .ts = slot->version,
-                                                     .progress_ts = slot->open ? 0 : slot->version,
-                                                     .note = id,
-                                                     .tenant = user}};
+    const struct control_request request = rpc_scan_hold_request(
+        slot->version, user_of(slot), &holds->router_id, slot->open == 0, &name);
     slot->due_us = now_us + PAUSE_US;
     slot->is_owed = false;
     holds->ask(holds->ctx, &request);

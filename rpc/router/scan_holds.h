@@ -39,6 +39,12 @@ struct rpc_scan_holds {
     uint32_t next_slot; /* for a scan that is not among them */
 };
 
+/* Takes, renews or ends one holder's part in the user's hold on a version. The request borrows from
+ * the arguments. `name` must be empty, and the caller frees it. */
+struct control_request rpc_scan_hold_request(uint64_t version, struct slice user,
+                                             const uint64_t *holder, bool has_ended,
+                                             struct buf *name);
+
 /* True: a request has to wait, so rpc_scan_holds_tick is due. */
 bool rpc_scan_holds_note_page(struct rpc_scan_holds *holds, const struct router_scan_page *page,
                               uint64_t now_us);

@@ -205,6 +205,7 @@ CALLS = [
     of_flotilla("Estimate", span),
     of_flotilla("SplitKeys", lambda key: {**span(key), "parts": 2}),
     for_all_users(of_flotilla("CurrentVersion", nothing)),
+    for_all_users(of_flotilla("HoldSnapshot", nothing)),
     of_flotilla("Put", by_key, "put"),
     of_flotilla("Delete", by_key, "delete"),
     of_flotilla("DeleteSpan", span, "delete"),

@@ -22,7 +22,8 @@ ROW = PREFIX + b"ol" + LEASE.to_bytes(8, "big")  # leases/rows.h
 SHORT_ROW = PREFIX + b"C"  # etcd's compaction; as a bound it is not too long
 WITHOUT_KEYS = set("""GrantLease RenewLease RevokeLease GetLease ListLeases ReleaseHold ListHolds
     LeaseGrant LeaseRevoke LeaseTimeToLive LeaseLeases LeaseKeepAlive Compact MemberList Alarm
-    Defragment Snapshot Authenticate GetHold ExtendHold LookUp Role CurrentVersion""".split())
+    Defragment Snapshot Authenticate GetHold ExtendHold LookUp Role CurrentVersion
+    HoldSnapshot""".split())
 
 
 def writes(key):

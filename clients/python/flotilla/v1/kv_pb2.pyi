@@ -374,6 +374,22 @@ class HoldEnd(_message.Message):
     release: bool
     def __init__(self, id: _Optional[int] = ..., release: bool = ..., keep_amount: _Optional[str] = ...) -> None: ...
 
+class HoldSnapshotRequest(_message.Message):
+    __slots__ = ["holder", "version"]
+    HOLDER_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    holder: int
+    version: int
+    def __init__(self, version: _Optional[int] = ..., holder: _Optional[int] = ...) -> None: ...
+
+class HoldSnapshotResponse(_message.Message):
+    __slots__ = ["holder", "version"]
+    HOLDER_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    holder: int
+    version: int
+    def __init__(self, version: _Optional[int] = ..., holder: _Optional[int] = ...) -> None: ...
+
 class Interval(_message.Message):
     __slots__ = ["end", "start"]
     END_FIELD_NUMBER: _ClassVar[int]
