@@ -84,6 +84,7 @@ cmd_sources = files(
   'kv/put.c',
   'kv/questions.c',
   'kv/scan.c',
+  'kv/snapshot.c',
   'kv/span.c',
   'kv/statement.c',
   'kv/steps.c',

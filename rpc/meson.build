@@ -74,6 +74,7 @@ rpc_sources = grpc_compat_sources + files(
   'kv/question_client.c',
   'kv/question_service.c',
   'kv/role_service.c',
+  'kv/snapshot_client.c',
   'kv/snapshot_service.c',
   'kv/span_service.c',
   'kv/statement_service.c',

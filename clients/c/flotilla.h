@@ -270,6 +270,24 @@ enum flotilla_code flotilla_split_keys(struct flotilla *db,
 enum flotilla_code flotilla_current_version(struct flotilla *db, uint32_t timeout_ms,
                                             uint64_t *ret_version);
 
+/* ---- snapshots that outlast the retention ---- */
+
+struct flotilla_snapshot;
+
+/* Keeps a version readable for any client, until the snapshot is closed or the version is 24 hours
+ * old. `at` is a recent version, one that another snapshot holds, or 0 for the present one. A
+ * snapshot has a thread and a connection of its own, and goes on at another server if one fails. It
+ * does not follow a switch to the standby. INVALID: also if `db` has a router of its own. */
+enum flotilla_code flotilla_snapshot_open(struct flotilla *db, uint64_t at, uint32_t timeout_ms,
+                                          struct flotilla_snapshot **ret_snapshot);
+uint64_t flotilla_snapshot_version(const struct flotilla_snapshot *snapshot);
+/* OK until the hold has ended for good. Then INVALID or DENIED, and the report of `db` tells why.
+ * It asks no server. */
+enum flotilla_code flotilla_snapshot_check(struct flotilla *db,
+                                           const struct flotilla_snapshot *snapshot);
+/* Gives up the hold, and frees the snapshot. NULL is fine. */
+void flotilla_snapshot_close(struct flotilla_snapshot *snapshot);
+
 /* ---- writes: each is sent again under its request id until it is decided ---- */
 
 struct flotilla_write_options {

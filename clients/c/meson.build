@@ -4,8 +4,8 @@ library_sources = files(
   'lease_caller.c', 'leases.c', 'ledger.c', 'ledger_caller.c', 'ledger_changes.c',
   'ledger_look_ups.c', 'ledger_results.c', 'ledger_transfers.c', 'lock.c', 'lock_caller.c',
   'parts.c', 'piece.c', 'question_caller.c', 'questions.c', 'read.c', 'renewer.c', 'report.c',
-  'retry.c', 'route.c', 'span_delete.c', 'statement.c', 'transaction.c', 'tuple.c', 'watch.c',
-  'write.c')
+  'retry.c', 'route.c', 'snapshot.c', 'span_delete.c', 'statement.c', 'transaction.c', 'tuple.c',
+  'watch.c', 'write.c')
 library_lib = static_library('library', library_sources,
   implicit_include_directories: false, include_directories: root_inc,
   dependencies: [ledger_dep] + rpc_uses + rpc_private)

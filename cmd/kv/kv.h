@@ -134,6 +134,8 @@ int kv_read(struct kv_session *session, struct router_request *request, router_d
 /* The same for a scan of up to `row_limit` rows (0: all), page by page. `page` false: no more. */
 int kv_scan(struct kv_session *session, struct router_request *request, uint64_t row_limit,
             bool (*page)(void *ctx, const struct router_reply *reply), void *ctx);
+/* Prints the present version, and holds it until a signal comes or it is lost. The exit code. */
+int kv_hold_snapshot(struct kv_session *session);
 /* For commands that tell outcomes in their own words. */
 struct library_client *kv_library(struct kv_session *session);
 int kv_exit_code(enum router_code code); /* of a failure that has changed nothing */

@@ -10,6 +10,7 @@ struct question_options {
     struct kv_options kv;
     struct span_options span;
     uint64_t parts;
+    bool hold;
     const char *command;
     enum kv_question_kind kind;
 };
@@ -66,6 +67,9 @@ static const struct config_table split_keys_table = {
 };
 
 static const struct config_option current_version_option_table[] = {
+    OPTION_OF(struct question_options, "hold", CONFIG_BOOL, hold, "false", "", 0, 0,
+              "keep the version readable until this command is stopped, for 24 hours at most; exit "
+              "with 1 if the hold is refused or lost"),
     KV_ENTRY(struct question_options, "json", CONFIG_BOOL, json, "false", "", 0, 0,
              "print one line of JSON instead of text"),
     KV_CONNECTION(struct question_options),
@@ -75,7 +79,8 @@ static const struct config_table current_version_table = {
     .command = "current-version",
     .synopsis = "Prints a version that shows every write acknowledged so far. Reads with it as "
                 "their --at see one snapshot. " EXIT_CODES,
-    .examples = "  flotilla current-version\n",
+    .examples = "  flotilla current-version\n"
+                "  flotilla current-version --hold\n",
     TABLE_OPTIONS(current_version_option_table),
 };
 
@@ -153,7 +158,8 @@ static int run(struct kv_session *session, void *target) {
     question.start = slice_from_buf(&span.start);
     question.end = slice_from_buf(&span.end);
     int exit_code = is_sound ? kv_probe_router(options->command, options->kv.router) : CMD_USAGE;
-    if (exit_code == CMD_OK) exit_code = ask(session, options, &question);
+    if (exit_code == CMD_OK)
+        exit_code = options->hold ? kv_hold_snapshot(session) : ask(session, options, &question);
     span_done(&span);
     return exit_code;
 }

@@ -22,6 +22,7 @@ import { getAll, rowOf, Scan, toKeys, toScanSpan, type ScanOptions } from "./rea
 import { Runs, type Committed, type TransactOptions } from "./runs";
 import { readTls, Server, type Identity } from "./server";
 import { Session } from "./session";
+import { Snapshot, type SnapshotOptions } from "./snapshot";
 import type { Transaction } from "./transaction";
 import {
   checkOptions, toBytes, toIdempotencyKey, toMoment, toMs, toScope, toWaitMs, type Abortable,
@@ -240,6 +241,15 @@ export class Client {
   async currentVersion(options: CallOptions = {}): Promise<bigint> {
     checkOptions(options, ...CALL_OPTIONS);
     return questions.currentVersion(this.session, options);
+  }
+
+  /**
+   * Keeps a version readable beyond the retention, until the snapshot is closed or the version is
+   * 24 hours old. The options' time and signal are only for this call.
+   */
+  async snapshot(options: SnapshotOptions = {}): Promise<Snapshot> {
+    checkOptions(options, "at", ...CALL_OPTIONS);
+    return Snapshot.begin(this.session, options);
   }
 
   /** The changes of a prefix or an interval. It has begun when the promise is fulfilled. */

@@ -34,6 +34,7 @@ export type { KeyOutcome, Outcome, OutcomeOptions } from "./outcome";
 export type { CountOptions, Estimate } from "./questions";
 export type { Scan, ScanOptions } from "./reads";
 export type { Committed, TransactOptions } from "./runs";
+export type { Snapshot, SnapshotOptions } from "./snapshot";
 export type { Transaction, TransactionReadOptions, TransactionScanOptions } from "./transaction";
 export * as tuples from "./tuples";
 export type {

@@ -12,6 +12,9 @@ export type {
 export type { GetResponse__Output as GetResponse } from "./generated/flotilla/v1/GetResponse";
 export type { Guard } from "./generated/flotilla/v1/Guard";
 export type { Hint__Output as Hint } from "./generated/flotilla/v1/Hint";
+export type {
+  HoldSnapshotResponse__Output as HoldSnapshotResponse,
+} from "./generated/flotilla/v1/HoldSnapshotResponse";
 export type { Interval__Output as Interval } from "./generated/flotilla/v1/Interval";
 export type { JournalEntry__Output as JournalEntry } from "./generated/flotilla/v1/JournalEntry";
 export type { Lease__Output as Lease } from "./generated/flotilla/v1/Lease";

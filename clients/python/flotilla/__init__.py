@@ -5,7 +5,7 @@ import pkgutil
 from . import tuples
 from ._blocking import (AccountStatement, Client, Lease, Ledger, Listing, Lock, Scan, Transaction,
                         Watch)
-from ._blocking import TransferListing as TransferListing  # noqa: F401
+from ._blocking import Snapshot as Snapshot, TransferListing as TransferListing  # noqa: F401
 from ._client import AsyncClient
 from ._errors import (Compacted, Conflict, Damaged, Declined, Denied, Ended, Error,
                       HistoryBroken, HoldState, Invalid, Mismatch, NotDone, NotFound, Refused,
@@ -26,6 +26,7 @@ from ._ledger_values import LedgerTotal as LedgerTotal, TrialBalance as TrialBal
 from ._ledger_values import RecordedChange as RecordedChange  # noqa: F401
 from ._questions import Estimate as Estimate  # noqa: F401
 from ._reads import AsyncScan
+from ._snapshot import AsyncSnapshot as AsyncSnapshot  # noqa: F401
 from ._transaction import AsyncTransaction
 from ._values import (Committed, Data, Event, Hold, HoldStatus, KeyOutcome, Moment, OpenHold,
                       Outcome, Row, Written)

@@ -11,6 +11,7 @@ from ._attempt import Attempt
 from ._background import background, run
 from ._bulk import Pairs, pairs_of
 from ._client import AsyncClient
+from ._errors import Error
 from ._leases import AsyncLease, AsyncLock, never
 from ._ledger import AsyncLedger
 from ._ledger_lists import AsyncAccountStatement, AsyncListing, AsyncTransferListing
@@ -18,6 +19,7 @@ from ._ledger_values import (Account, AccountEntry, Balances, NewTransfer, Recor
                              TransferOutcome)
 from ._reads import AsyncScan
 from ._runs import Runs, check_function, finished, runs_of
+from ._snapshot import AsyncSnapshot
 from ._threads import call_in
 from ._transaction import AsyncTransaction, BufferedWrites
 from ._values import Committed, Data, Event, Moment, Row, T
@@ -132,6 +134,38 @@ class Watch:
         if self._twin._closed or (not self._twin._events and not run(self._twin._fill())):
             raise StopIteration
         return self._twin._events.popleft()
+
+
+class Snapshot:
+    """Keeps a version readable, for any client. If its server fails, it goes on at another. Use it
+    in `with`, or `close` it, which any thread may do."""
+
+    def __init__(self, twin: AsyncSnapshot) -> None:
+        self._twin = twin
+        self._finalizer = weakref.finalize(self, lambda: background().start(twin.close))
+        self._finalizer.atexit = False
+        run(twin.__aenter__(), AsyncSnapshot.close)
+
+    @property
+    def version(self) -> int:
+        """To read `at`."""
+        return self._twin.version
+
+    @property
+    def error(self) -> Error | None:
+        """None until the hold has ended for good, and then why. Closing it is no error."""
+        return self._twin.error
+
+    def close(self) -> None:
+        """Gives up the hold."""
+        run(self._twin.close())
+        self._finalizer.detach()
+
+    def __enter__(self) -> "Snapshot":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
 
 class Lease:
@@ -352,6 +386,7 @@ class Client:
     estimate = blocking(AsyncClient.estimate)
     split_keys = blocking(AsyncClient.split_keys)
     current_version = blocking(AsyncClient.current_version)
+    snapshot = wrapping(AsyncClient.snapshot, Snapshot)
     statement = blocking(AsyncClient.statement)
     balance = blocking(AsyncClient.balance)
     watch = wrapping(AsyncClient.watch, Watch)

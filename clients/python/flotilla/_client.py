@@ -25,6 +25,7 @@ from ._reads import AsyncScan, Mode, get_all, row_of, to_mode
 from ._runs import Runs, check_function, finished, runs_of
 from ._server import Identity, Server
 from ._session import Local, Session
+from ._snapshot import AsyncSnapshot
 from ._transaction import AsyncTransaction
 from ._values import (Committed, Data, Hold, HoldStatus, KeyOutcome, Moment, Outcome, Row, T,
                       Written, to_bytes, to_flag, to_int64, to_moment, to_span, to_version)
@@ -172,6 +173,12 @@ class AsyncClient:
     async def current_version(self, *, timeout: float | None = None) -> int:
         """A version to read `at`, which shows every write that was acknowledged before."""
         return await questions.current_version(self._session, timeout)
+
+    def snapshot(self, at: Moment | None = None, *, timeout: float | None = None) -> AsyncSnapshot:
+        """Keeps the present version readable beyond the retention, for 24 hours at most. `at` names
+        a recent one in its place, or one that another snapshot holds. `timeout` is for the start.
+        """
+        return AsyncSnapshot(self._session, 0 if at is None else to_moment(at), timeout)
 
     async def statement(self, key: Data, *, after: Moment | None = None,
                         until: Moment | None = None, newest_first: bool = False, limit: int = 100,

@@ -376,6 +376,19 @@ static enum flotilla_code current_version(struct flotilla_command *command) {
     return code;
 }
 
+static enum flotilla_code snapshot(struct flotilla_command *command) {
+    struct flotilla_snapshot *held = NULL;
+    enum flotilla_code code = flotilla_snapshot_open(db, (uint64_t)number(0), timeout_ms, &held);
+    if (code == FLOTILLA_OK) printf("%" PRIu64 "\n", flotilla_snapshot_version(held));
+    char line[16];
+    while (code == FLOTILLA_OK && fgets(line, sizeof(line), stdin) && strcmp(line, "end\n") != 0) {
+        code = flotilla_snapshot_check(db, held);
+        if (code == FLOTILLA_OK) printf("held\n");
+    }
+    flotilla_snapshot_close(held);
+    return code;
+}
+
 /* ---- leases, locks and holds ---- */
 
 static int64_t lock_lease; /* revoked once the lock's outcome is printed */
@@ -576,7 +589,8 @@ static const struct {
                 {"count_keys", count_keys},
                 {"estimate", estimate},
                 {"split_keys", split_keys},
-                {"current_version", current_version}};
+                {"current_version", current_version},
+                {"snapshot", snapshot}};
 
 static void print_outcome(enum flotilla_code code) {
     static const char *const reasons[] = {"none",

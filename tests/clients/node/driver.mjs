@@ -138,6 +138,15 @@ const commands = {
       if (event.text === "end") break;
     }
   },
+  async snapshot(at) {
+    const snapshot = await db.snapshot({ at: BigInt(at) });
+    console.log(`${snapshot.version}`);
+    while ((await lines.next()).value !== "end") {
+      if (snapshot.error) throw snapshot.error;
+      console.log("held");
+    }
+    snapshot.close();
+  },
   async lease(ttlMs) {
     return (await db.lease(Number(ttlMs), { keepAlive: false })).id;
   },

@@ -166,6 +166,14 @@ class Commands:
                 if event.text == "end":
                     break
 
+    def snapshot(self, at: str) -> None:
+        with self.db.snapshot(int(at) or None) as snapshot:
+            print(snapshot.version)
+            while input() != "end":
+                if snapshot.error:
+                    raise snapshot.error
+                print("held")
+
     def lease(self, ttl_ms):
         return self.db.lease(int(ttl_ms) / 1000, keep_alive=False).id
 

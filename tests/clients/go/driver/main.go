@@ -160,6 +160,22 @@ var commands = map[string]func(w []string) (any, error){
 		input.Scan()
 		return nothing(db.Write(ctx, steps{lock.Guard(), flotilla.Add(w[2], 1)}))
 	},
+	"snapshot": func(w []string) (any, error) {
+		snapshot, err := db.Snapshot(ctx, flotilla.Version(number(w[0])))
+		if err != nil {
+			return "", err
+		}
+		fmt.Println(snapshot.Version())
+		for input.Scan() && input.Text() != "end" {
+			select {
+			case <-snapshot.Done():
+				return "", snapshot.Close()
+			default:
+				fmt.Println("held")
+			}
+		}
+		return "", snapshot.Close()
+	},
 	"lead": func(w []string) (any, error) {
 		lock, err := db.Lock(ctx, w[0], &flotilla.LockOptions{TTL: time.Hour})
 		if err != nil {
