@@ -37,7 +37,7 @@ class AsyncSnapshot:
             raise Invalid("a snapshot can be entered only once")
         stream = await self._hold(self._session.reading(self._timeout))
         self._keeper = self._session.spawn(self._keep(stream))
-        self._keeper.add_done_callback(lambda _: self._stream and self._stream.close())
+        self._keeper.add_done_callback(self._close_stream)
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -48,6 +48,10 @@ class AsyncSnapshot:
         cancel(self._keeper)
         if self._keeper and self._keeper.get_loop() is asyncio.get_running_loop():
             await asyncio.wait([self._keeper])
+
+    def _close_stream(self, _: object) -> None:
+        if self._stream:
+            self._stream.close()
 
     async def _hold(self, attempts: Attempts) -> Stream:
         """Several attempts may run at once. The first that is answered stays."""
@@ -60,14 +64,15 @@ class AsyncSnapshot:
             return stream, await stream.receive(attempts.limit_s())
 
         try:
-            self._stream, message = await self._session.at_home(attempts, attempt)
+            winner, message = await self._session.at_home(attempts, attempt)
+            self._stream = winner
         finally:
             for stream in streams:
                 if stream is not self._stream:
                     stream.close()
         answer = kv.HoldSnapshotResponse.FromString(message)
         self._request.version, self._request.holder = answer.version, answer.holder
-        return self._stream
+        return winner
 
     async def _keep(self, stream: Stream) -> None:
         try:
