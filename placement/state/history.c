@@ -241,6 +241,24 @@ static void share_scan(struct history_hold *hold, const struct history_hold *ask
     if (hold->note.len > 0) hold->lifetime_ms = HISTORY_HOLD_LIFETIME_MS;
 }
 
+static bool is_out_of_reach(const struct history_hold *hold, const struct history_hold *asked) {
+    return asked->tenant.len > 0 && !slice_equal(hold->tenant, asked->tenant);
+}
+
+/* If a user has no room for a new scan or snapshot, the one of its own that ended first gives way.
+ * Otherwise a program could take only a few snapshots in PLACEMENT_SCAN_END_MS. NULL: none does. */
+static struct history_hold *find_displaced(const struct placement_history *history,
+                                           const struct history_hold *asked) {
+    if (!is_of_scan(asked) || has_share(history, asked)) return NULL;
+    struct history_hold *first = NULL;
+    for (uint32_t i = 0; i < history->hold_count; i++) {
+        struct history_hold *hold = &history->holds[i];
+        if (!is_of_scan(hold) || !has_short_life(hold) || is_out_of_reach(hold, asked)) continue;
+        if (!first || hold->moved_ts < first->moved_ts) first = hold;
+    }
+    return first;
+}
+
 bool placement_history_can_skip(const struct placement_history *history,
                                 const struct placement_control *control, uint64_t young_ms) {
     const struct history_hold *asked = &control->request.hold;
@@ -254,11 +272,7 @@ bool placement_history_can_skip(const struct placement_history *history,
     if (control->request.must_hold) return false;
     uint64_t age = age_ms(asked->ts, control->now_ts);
     return age < young_ms || age >= HISTORY_HOLD_LIFETIME_MS || asked->ts < history->permitted_ts ||
-           !has_share(history, asked);
-}
-
-static bool is_out_of_reach(const struct history_hold *hold, const struct history_hold *asked) {
-    return asked->tenant.len > 0 && !slice_equal(hold->tenant, asked->tenant);
+           (!has_share(history, asked) && !find_displaced(history, asked));
 }
 
 static enum status check_name_free(const struct placement_history *history,
@@ -311,20 +325,6 @@ static bool make_room(struct placement_history *history, const struct history_ho
     }
     if (oldest) placement_history_erase(history, oldest);
     return oldest != NULL;
-}
-
-/* If a user has no room for a new scan or snapshot, the one of its own that ended first gives way.
- * Otherwise a program could take only a few snapshots in PLACEMENT_SCAN_END_MS. NULL: none does. */
-static struct history_hold *find_displaced(const struct placement_history *history,
-                                           const struct history_hold *asked) {
-    if (!is_of_scan(asked) || has_share(history, asked)) return NULL;
-    struct history_hold *first = NULL;
-    for (uint32_t i = 0; i < history->hold_count; i++) {
-        struct history_hold *hold = &history->holds[i];
-        if (!is_of_scan(hold) || !has_short_life(hold) || is_out_of_reach(hold, asked)) continue;
-        if (!first || hold->moved_ts < first->moved_ts) first = hold;
-    }
-    return first;
 }
 
 static enum status acquire(struct placement_history *history, const struct history_hold *asked,

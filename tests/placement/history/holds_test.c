@@ -438,7 +438,8 @@ Test(placement_holds, only_an_ended_snapshot_of_the_same_user_gives_way) {
     cr_assert_eq(hold_snapshot(hold), STATUS_TOO_LARGE, "0.7.0 would not apply it alike");
     commit_command((struct placement_command){
         .kind = PLACEMENT_FINALIZE, .cluster_version = feature_version(FEATURE_HELD_SNAPSHOTS)});
-    cr_assert_eq(hold_snapshot(hold), STATUS_OK);
+    beat_for_ms(RETENTION_MS / 2);
+    cr_assert(on_hold(CONTROL_ACQUIRE, hold) == STATUS_OK && reply.hold_count == 1, "a long scan");
     hold.name = ended.name;
     cr_assert_eq(hold_snapshot(hold), STATUS_TOO_LARGE);
     cr_assert_eq(on_hold(CONTROL_LIST, feed("a")), STATUS_OK);
