@@ -64,7 +64,8 @@ class Duplicates(unittest.TestCase):
 
     def state(self) -> list[object]:
         admin = self.servers.admin
-        return [admin("settings", "get"), admin("user", "list"),
+        values = {each["key"]: each["value"] for each in admin("settings", "get")["settings"]}
+        return [values, admin("user", "list"),
                 [hold["name"] for hold in admin("holds", "list")["holds"]]]
 
     def acquire_hold(self) -> None:
