@@ -67,7 +67,7 @@ Test(placement_once, refuses_ids_from_before_a_restore) {
     buf_done(&error);
 }
 
-Test(placement_once, answers_round_trip_and_are_refused_when_cut, .init = fixture_begin) {
+Test(placement_once, answers_round_trip_and_are_refused_when_cut) {
     struct buf text = {0};
     struct buf bytes = {0};
     for (uint32_t i = 0; i < 100; i++) {
