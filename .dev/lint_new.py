@@ -2,7 +2,7 @@
 """Runs each language's linter on the files that are newer than release 747247ff.
 
     lint_new.py BUILD             BUILD is an up-to-date build directory, for clang-tidy
-    lint_new.py BUILD --changed   only those of them that have changed since the last release
+    lint_new.py BUILD --changed   only those of them that have gained code since LINTED
 
 A file of 747247ff is left alone, also when it has moved. Python, TypeScript and JavaScript
 outside of the tests must pass a type checker too, for which clients/node must be built. The
@@ -18,7 +18,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 RELEASE = "747247ff"
-LAST_RELEASE = "48799125"
+LINTED = "13bbe3c9e"  # continuous integration has found this commit clean
 FLAKE8 = ["/usr/bin/python3", "-m", "flake8", "--max-line-length=100"]
 MYPY = ["/usr/bin/python3", "-m", "mypy", "--strict", "--allow-untyped-calls",
         "--follow-imports=silent"]
@@ -51,10 +51,19 @@ def new_files(root: pathlib.Path, release: str) -> list[str]:
     return sorted(added + untracked_files(root))
 
 
-def changed_since(root: pathlib.Path, release: str, names: list[str]) -> list[str]:
-    """Those of the names that the release lacks, or has with other content."""
-    changed = git_names(root, "diff", "-z", "--name-only", "--no-renames", release)
-    return sorted(set(names).intersection(changed + untracked_files(root)))
+def changed_since(root: pathlib.Path, commit: str, names: list[str]) -> list[str]:
+    """Those of the names that have a line which the commit lacks. A file that has only moved, lost
+    lines, or changed its includes has no new code."""
+    words = iter(git_names(root, "diff", "-z", "--numstat", "--find-renames", "-l0",
+                           '--ignore-matching-lines=^#include "', commit))
+    changed = untracked_files(root)
+    for word in words:
+        added, _, name = word.split("\t", 2)
+        if not name:  # its old and its new name follow
+            _, name = next(words), next(words)
+        if added != "0":
+            changed.append(name)
+    return sorted(set(names).intersection(changed))
 
 
 def language_of(path: pathlib.Path) -> str:
@@ -118,7 +127,7 @@ def main() -> int:
     if len(sys.argv) < 2 or sys.argv[2:] not in ([], ["--changed"]):
         sys.exit(__doc__)
     covered = new_files(ROOT, RELEASE)
-    chosen = changed_since(ROOT, LAST_RELEASE, covered) if sys.argv[2:] else covered
+    chosen = changed_since(ROOT, LINTED, covered) if sys.argv[2:] else covered
     files: dict[str, list[str]] = {}
     for name in chosen:
         files.setdefault(language_of(ROOT / name), []).append(name)

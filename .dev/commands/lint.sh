@@ -107,8 +107,8 @@ command_help() {
 
 With --new it checks the layering, the links, the manual and the patches of tests/mutations. It runs
 clang-tidy, flake8, eslint, shellcheck, go vet, mypy and tsc on the files newer than release
-747247ff. With --changed it reads only those of them that have changed since the last release, as
-continuous integration does.
+747247ff. With --changed it reads only those of them that have gained code since the commit LINTED
+of .dev/lint_new.py, as continuous integration does.
 
 Without an option it does all that --new does, and runs clang-tidy, cppcheck and shellcheck on the
 whole tree. Markdown must keep to 100 columns. Its links, and the paths that code and documents

@@ -172,6 +172,10 @@ class NewFiles(unittest.TestCase):
         for name in "added.c", "moved.c":
             (root / name).write_text(old + "edited\n" if name == "moved.c" else "int edited;\n")
         self.assertEqual(lint_new.changed_since(root, "HEAD", covered), ["added.c", "untracked.py"])
+        git("mv", "moved.c", "far.c")
+        for text, changed in ('#include "far.h"\n' + old, []), (old + "int new;\n", ["far.c"]):
+            (root / "far.c").write_text(text)
+            self.assertEqual(lint_new.changed_since(root, "HEAD", ["far.c"]), changed)
 
 
 class FaultyRocksdb(unittest.TestCase):
