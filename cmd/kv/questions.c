@@ -69,7 +69,8 @@ static const struct config_table split_keys_table = {
 static const struct config_option current_version_option_table[] = {
     OPTION_OF(struct question_options, "hold", CONFIG_BOOL, hold, "false", "", 0, 0,
               "keep the version readable until this command is stopped, for 24 hours at most; exit "
-              "with 1 if the hold is refused or lost"),
+              "with 1 if the hold is refused or lost",
+              .flag_only = true),
     KV_ENTRY(struct question_options, "json", CONFIG_BOOL, json, "false", "", 0, 0,
              "print one line of JSON instead of text"),
     KV_CONNECTION(struct question_options),

@@ -19,7 +19,7 @@ FREE_DEFAULTS = re.compile(
     r"|placement --safeguards")
 CONSENTS = re.compile(r"yes|(force|accept|allow|may|abandon|overwrite|replace|unsafe|trust).*")
 # A new switch of a released command counts as a consent, unless it is listed here.
-PLAIN_SWITCHES: set[str] = {"current-version --hold"}
+PLAIN_SWITCHES: set[str] = set()
 # Consents that a release took from the environment too, where they would hold for every command.
 NOW_ONLY_FLAGS = re.compile(
     rf".* --(?!replace-after)({CONSENTS.pattern})|delete-span --to-last-key|ledger import --seal"
