@@ -119,8 +119,7 @@ struct flotilla *flotilla_connect(const struct flotilla_config *config,
                                   char error[FLOTILLA_ERROR_BYTES]);
 /* The same with nothing but the addresses of routers: plaintext, to loopback only. */
 struct flotilla *flotilla_open(const char *addresses);
-/* After its transactions are freed and its snapshots closed. NULL is fine. */
-void flotilla_close(struct flotilla *db);
+void flotilla_close(struct flotilla *db); /* after its transactions are freed; NULL is fine */
 /* Ends the call that is under way, and all later ones: they return INTERRUPTED, or UNKNOWN where a
  * write may be done. Any thread, until flotilla_close is called; not a signal handler. A call that
  * it has ended may be followed by flotilla_close at once, which waits for it to return. */
@@ -286,7 +285,7 @@ uint64_t flotilla_snapshot_version(const struct flotilla_snapshot *snapshot);
  * It asks no server. */
 enum flotilla_code flotilla_snapshot_check(struct flotilla *db,
                                            const struct flotilla_snapshot *snapshot);
-/* Gives up the hold, and frees the snapshot. Call it before flotilla_close. NULL is fine. */
+/* Gives up the hold, and frees the snapshot. It may outlive its connection. NULL is fine. */
 void flotilla_snapshot_close(struct flotilla_snapshot *snapshot);
 
 /* ---- writes: each is sent again under its request id until it is decided ---- */

@@ -4,12 +4,14 @@
 #include "clients/c/internal.h"
 #include "rpc/grpc/client_name.h"
 #include "rpc/kv/snapshot_client.h"
+#include "rpc/security/login/login.h"
 #include "rpc/security/tls/tls.h"
 
 #define POLL_US 500U
 
 struct flotilla_snapshot {
     struct rpc_loop *loop;
+    struct rpc_login *login; /* shared with the connection, which may be closed first */
     struct snapshot_client *client;
     bool fail_fast;
     _Atomic uint64_t version; /* 0: it is not held yet */
@@ -48,6 +50,7 @@ static struct flotilla_snapshot *start(const struct flotilla *db, uint64_t at) {
     struct flotilla_snapshot *snapshot = MEMORY_NEW(struct flotilla_snapshot);
     snapshot->fail_fast = db->route.fail_fast;
     snapshot->text = buf_from_slice(SLICE_LITERAL("no server has held the snapshot in time"));
+    snapshot->login = rpc_login_share(rpc_loop_login(db->loop));
     snapshot->loop = rpc_loop_new();
     rpc_loop_take_tls(snapshot->loop, rpc_tls_copy(rpc_loop_tls(db->loop)));
     rpc_loop_set_client_name(snapshot->loop, rpc_loop_client_name(db->loop));
@@ -61,6 +64,7 @@ static struct flotilla_snapshot *start(const struct flotilla *db, uint64_t at) {
 static void free_joined(struct flotilla_snapshot *snapshot) {
     snapshot_client_free(snapshot->client);
     rpc_loop_free(snapshot->loop);
+    rpc_login_free(snapshot->login);
     buf_done(&snapshot->text);
     memory_free(snapshot);
 }

@@ -148,8 +148,13 @@ void rpc_login_move(struct rpc_login *login, const char *addresses) {
     rpc_loop_spawn_without_signals(login->loop);
 }
 
+struct rpc_login *rpc_login_share(struct rpc_login *login) {
+    if (login) atomic_fetch_add(&login->sharers, 1);
+    return login;
+}
+
 void rpc_login_free(struct rpc_login *login) {
-    if (!login) return;
+    if (!login || atomic_fetch_sub(&login->sharers, 1) > 0) return;
     rpc_loop_join(login->loop);
     destroy(login);
 }

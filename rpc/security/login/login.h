@@ -24,7 +24,9 @@ enum status rpc_login_new(const struct rpc_login_config *config, struct buf *err
                           struct rpc_login **ret_login) MUST_CHECK;
 /* Logs in at another cluster from now on, and waits a second for its token. Nothing for NULL. */
 void rpc_login_move(struct rpc_login *login, const char *addresses);
-/* After the loops that use it. NULL is fine. */
+/* One more owner, who frees it too. NULL gives NULL. */
+struct rpc_login *rpc_login_share(struct rpc_login *login);
+/* Each owner, after its loops that use it. NULL is fine. */
 void rpc_login_free(struct rpc_login *login);
 
 /* Grows with each new token: a stream that is to outlive its token is opened again. 0 for NULL. */

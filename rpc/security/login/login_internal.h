@@ -9,7 +9,8 @@
 #include "rpc/security/login/login.h"
 
 struct rpc_login {
-    struct buf user; /* with a zero byte */
+    _Atomic uint32_t sharers; /* owners besides the first */
+    struct buf user;          /* with a zero byte */
     struct secret password;
     struct rpc_loop *loop; /* of the thread, once that runs */
     struct rpc_timer timer;
