@@ -2,7 +2,6 @@ package flotilla
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	kv "example.org/flotilla/flotillav1"
@@ -20,16 +19,7 @@ type HeldSnapshot struct {
 	err     error // set before done is closed
 }
 
-// A holding is a stream that holds a version. It is a user of its link until it is closed.
-type holding struct {
-	stream *stream
-	answer kv.HoldSnapshotResponse
-}
-
-func (h *holding) close() {
-	h.stream.close()
-	h.stream.link.users.Done()
-}
+type holding = opening[*kv.HoldSnapshotResponse]
 
 // Snapshot holds a version beyond the retention, for 24 hours at most: a recent one, one that
 // another snapshot holds, or with 0 the present one. The context bounds only this call.
@@ -64,35 +54,12 @@ func (s *HeldSnapshot) Close() error {
 	return s.err
 }
 
-// holdSnapshot opens a stream that ends with life. Its attempts race, so several streams may
-// answer. It closes all but the winner.
+// holdSnapshot opens a stream that ends with life.
 func holdSnapshot(life context.Context, a *attempts,
 	request *kv.HoldSnapshotRequest) (*holding, error) {
-	var mu sync.Mutex
-	var answered []*holding
-	first, err := race(a, func(ctx context.Context, l *link,
-		limit time.Duration) (*holding, *failure) {
-		s, f := openBeyond(life, ctx, l)
-		if f != nil {
-			return nil, f
-		}
-		h := &holding{stream: s}
-		if f := s.exchange(ctx, request, &h.answer, limit); f != nil {
-			s.close()
-			return nil, f
-		}
-		l.users.Add(1)
-		mu.Lock()
-		defer mu.Unlock()
-		answered = append(answered, h)
-		return h, nil
-	})
-	for _, h := range answered {
-		if h != first {
-			h.close()
-		}
-	}
-	return first, err
+	return raceStreams(a, request,
+		func() *kv.HoldSnapshotResponse { return &kv.HoldSnapshotResponse{} },
+		func(ctx context.Context, l *link) (*stream, *failure) { return openBeyond(life, ctx, l) })
 }
 
 // openBeyond opens a stream that ends with life. The end of ctx only stops the opening.
@@ -125,7 +92,7 @@ func (c *Client) keepSnapshot(life context.Context, h *holding) error {
 	for {
 		var f *failure
 		for f == nil {
-			f = h.stream.exchange(life, nil, &h.answer, snapshotSilence)
+			f = h.stream.exchange(life, nil, h.answer, snapshotSilence)
 		}
 		h.stream.link.blame(life, f)
 		h.close()

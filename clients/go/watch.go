@@ -3,7 +3,6 @@ package flotilla
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -114,7 +113,9 @@ func (w *Watch) Close() error {
 // run delivers the events of one stream after another, and returns why the watch has ended.
 func (w *Watch) run() error {
 	if w.request.After == 0 {
-		first, err := w.openNow()
+		first, err := raceStreams(w.attempts, w.request,
+			func() *kv.WatchResponse { return &kv.WatchResponse{} },
+			func(_ context.Context, l *link) (*stream, *failure) { return w.open(l) })
 		if err != nil {
 			return err
 		}
@@ -127,47 +128,6 @@ func (w *Watch) run() error {
 		}
 	}
 	return w.attempts.retry(w.read)
-}
-
-// An opening is a stream with its first answer. It is a user of its link until it is closed.
-type opening struct {
-	stream *stream
-	answer *kv.WatchResponse
-}
-
-func (o *opening) close() {
-	o.stream.close()
-	o.stream.link.users.Done()
-}
-
-// openNow opens the first stream of a watch from now. Its attempts race, so several streams may
-// answer. It closes all but the winner.
-func (w *Watch) openNow() (*opening, error) {
-	var mu sync.Mutex
-	var answered []*opening
-	first, err := race(w.attempts, func(ctx context.Context, l *link,
-		limit time.Duration) (*opening, *failure) {
-		s, f := w.open(l)
-		if f != nil {
-			return nil, f
-		}
-		o := &opening{s, &kv.WatchResponse{}}
-		if f := s.exchange(ctx, w.request, o.answer, limit); f != nil {
-			s.close()
-			return nil, f
-		}
-		l.users.Add(1)
-		mu.Lock()
-		defer mu.Unlock()
-		answered = append(answered, o)
-		return o, nil
-	})
-	for _, o := range answered {
-		if o != first {
-			o.close()
-		}
-	}
-	return first, err
 }
 
 func (w *Watch) open(l *link) (*stream, *failure) {
