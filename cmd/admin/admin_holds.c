@@ -37,7 +37,8 @@ static const struct config_table drop_table = {
     .command = "admin holds drop",
     .synopsis = "Removes the history hold of a backup or feed that is no longer wanted, so that "
                 "the nodes can discard old versions. A feed loses its position, and a backup may "
-                "have to copy all data again.",
+                "have to copy all data again. An open snapshot takes its hold again, so end that "
+                "with `admin activity end` instead.",
     .examples = "  flotilla admin holds drop orders --yes\n",
     TABLE_OPTIONS(drop_options),
     .operands = "NAME",
@@ -85,8 +86,8 @@ static bool ask(struct admin_asker *asker, const struct control_request *request
 static bool drop(struct admin_asker *asker, const struct holds_options *options) {
     const char *name = options->operands.items[0].text;
     const struct control_request request = {.op = CONTROL_DROP, .hold.name = slice_from_text(name)};
-    if (!confirm(asker->command, options->yes,
-                 "The changes that %s has not copied yet may be discarded", name) ||
+    if (!confirm(asker->command, options->yes, "History that %s still needs may be discarded",
+                 name) ||
         !ask(asker, &request, answered))
         return false;
     common_complain_text(asker->command, "dropped the history hold %s", name);

@@ -116,7 +116,7 @@ void placement_holds_print_table(const struct placement_holds *holds, struct buf
         add_duration(&table, expires_in_ms(holds, hold));
     }
     table_print_take(&table, out);
-    if (holds->count == 0) buf_printf(out, "no backup or feed holds history\n");
+    if (holds->count == 0) buf_printf(out, "nothing holds history\n");
 }
 
 void placement_holds_add_json(const struct placement_holds *holds, cJSON *object) {

@@ -183,9 +183,10 @@ static void add_nodes(struct report *report) {
 
 static void add_holds(struct report *report) {
     static const struct place held = {
-        "history_hold", "It keeps the deleted data. Let its backup, feed or scan go on, or remove "
-                        "it with `flotilla admin holds drop`. If a program holds a snapshot, first "
-                        "end that with `flotilla admin activity end`. Then erase again."};
+        "history_hold",
+        "It keeps the deleted data. If `flotilla admin activity --kind snapshot` lists a snapshot, "
+        "end that with `flotilla admin activity end ID`. Let a backup, feed or scan go on, or "
+        "remove its hold with `flotilla admin holds drop`. Then erase again."};
     static const struct place backup = {"backup", "This backup has copied the cluster."};
     static const struct place feed = {"feed", "This feed may have sent the data."};
     struct history_hold holds[HISTORY_HOLDS_MAX];
