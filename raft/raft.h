@@ -355,6 +355,9 @@ enum status raft_read_index(struct raft *raft, uint64_t context) MUST_CHECK;
  * message: leader, committed in its own term, lease valid at raft_set_now's time, and no follower
  * was told to stand in this term. *ret_index: the applied index that the read must wait for. */
 bool raft_lease_read(struct raft *raft, uint64_t *ret_index);
+/* When the lease ends; 0: it has none. It may end sooner, but no other replica can lead before the
+ * messages of a later ready work have left. */
+uint64_t raft_lease_until_us(const struct raft *raft);
 
 struct raft_read_state {
     uint64_t context;

@@ -49,6 +49,9 @@
       "lease renewals that were kept in memory only")                                              \
     X(range_reads_total, COUNTER, "requests", "reads served")                                      \
     X(range_reads_leased_total, COUNTER, "requests", "reads served under a lease")                 \
+    X(range_reads_permitted_total, COUNTER, "requests",                                            \
+      "of those, reads that were served from memory, without a worker")                            \
+    X(range_newest_rows_bytes, GAUGE, "bytes", "memory in which leaders keep their newest rows")   \
     X(range_reads_behind_writes_total, COUNTER, "requests",                                        \
       "gets that waited for a write of their key")                                                 \
     X(range_follower_read_rounds_total, COUNTER, "",                                               \

@@ -34,7 +34,7 @@ struct range_worker;
 
 /* Where replies go: one per router→node stream. Implemented by rpc/ (and the simulator). */
 struct range_session {
-    /* Takes one reply frame (borrowed, copy it). Called on worker threads. A peer that does not
+    /* Takes one reply frame (borrowed, copy it). Called on any thread. A peer that does not
      * read is closed by the implementation when its queue bound is reached. */
     void (*send)(struct range_session *session, struct slice frame);
     void (*retain)(struct range_session *session);
@@ -42,8 +42,8 @@ struct range_session {
     /* Who has opened it; constant. Empty: a router, which is believed when it names a user. */
     struct slice user;
     bool of_server; /* its certificate is a router's or a node's: it may not administer ranges */
-    /* Whether so many replies wait to be taken that large ones are withheld. Called on worker
-     * threads. NULL: never. */
+    /* Whether so many replies wait to be taken that large ones are withheld. Called on any
+     * thread. NULL: never. */
     bool (*is_behind)(struct range_session *session);
 };
 
@@ -82,10 +82,11 @@ struct range_store_config {
     uint64_t queue_bytes;  /* for the queues of all workers together; 0: each has its most */
     /* For the newest versions that all workers keep: 512 or more for each, or 0 for a default. */
     uint64_t counter_cache_bytes;
-    uint64_t counter_loan_bytes;    /* that they may borrow from the engine's cache, at most */
-    uint64_t tick_us;               /* 10,000 */
-    uint32_t heartbeat_ticks;       /* 5: 50 ms */
-    uint32_t election_ticks;        /* 15: time-out 150 to 300 ms */
+    uint64_t counter_loan_bytes; /* that they may borrow from the engine's cache, at most */
+    uint64_t newest_rows_bytes;  /* for the leaders' tables; 0: they borrow from that cache too */
+    uint64_t tick_us;            /* 10,000 */
+    uint32_t heartbeat_ticks;    /* 5: 50 ms */
+    uint32_t election_ticks;     /* 15: time-out 150 to 300 ms */
     uint32_t quorum_patience_ticks; /* 200: a leader waits so long for a quorum that is silent */
     uint32_t quiesce_ticks;         /* 15: a range that was idle so long goes quiet; 0: none does */
     uint32_t lease_drift_ppm;       /* 10,000: clocks may differ in rate by 1 % */
@@ -209,8 +210,9 @@ bool range_store_has_work(struct range_store *store);
 bool range_store_work(struct range_store *store);
 
 /* ---- inputs ---- */
-/* A frame of requests. Copies it. BUSY: mailbox full, nothing was taken: the caller answers each
- * call with range_store_refuse_frame. CORRUPTION: close the stream. */
+/* A frame of requests. It may answer reads itself, on this thread, and copies the rest. BUSY:
+ * mailbox full, nothing was taken: the caller answers each call with range_store_refuse_frame.
+ * CORRUPTION: close the stream. */
 enum status range_store_requests(struct range_store *store, struct range_session *session,
                                  struct slice frame) MUST_CHECK;
 /* Answers every call of a request frame with BUSY. */

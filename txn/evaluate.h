@@ -67,7 +67,7 @@ void txn_apply_forget(struct txn_apply *apply);
 /* Hears what a command changes for readers, while it is evaluated. Keys are borrowed. */
 struct txn_observer {
     /* The key has got a version. That of a transaction is older than the command that writes it. */
-    void (*wrote)(void *ctx, struct slice key, uint64_t commit_ts);
+    void (*wrote)(void *ctx, struct slice key, const struct mvcc_version *version);
     /* The key has gained or lost a lock that may become a version. */
     void (*lock_changed)(void *ctx, struct slice key);
     /* That lock also stands for the head of the key's journal at `ts` (journal/entry.h). */

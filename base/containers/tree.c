@@ -132,3 +132,19 @@ struct tree_node *tree_next(const struct tree_node *node) {
         node = node->parent;
     return node->parent;
 }
+
+struct tree_node *tree_first(const struct tree *tree) {
+    return tree->root ? leftmost(tree->root) : NULL;
+}
+
+struct tree_node *tree_previous(const struct tree_node *node) {
+    if (node->left) {
+        struct tree_node *last = node->left;
+        while (last->right)
+            last = last->right;
+        return last;
+    }
+    while (node->parent && node->parent->left == node)
+        node = node->parent;
+    return node->parent;
+}

@@ -31,7 +31,9 @@ void tree_remove(struct tree *tree, struct tree_node *node);
 
 /* The first node that is not before `probe`, which need not be in the tree. NULL: there is none. */
 struct tree_node *tree_lower_bound(const struct tree *tree, const struct tree_node *probe);
-/* NULL behind the last node. */
+/* Each returns NULL if there is no such node. */
+struct tree_node *tree_first(const struct tree *tree);
 struct tree_node *tree_next(const struct tree_node *node);
+struct tree_node *tree_previous(const struct tree_node *node);
 
 #endif

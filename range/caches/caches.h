@@ -8,10 +8,31 @@
 /* ---- cache_loan.c ---- */
 
 struct range_cache_loan *range_cache_loan_new(struct storage_engine *engine);
+/* The most that the leaders' tables may ever borrow. */
+uint64_t range_cache_loan_rows_max(const struct range_cache_loan *loan);
 void range_cache_loan_free(struct range_cache_loan *loan);
 /* Any thread. */
 void range_cache_loan_count(struct range_cache_loan *loan, struct txn_loan_use use);
 void range_cache_loan_tick(struct range_worker *worker);
+
+/* ---- row_room.c: any thread ---- */
+
+/* `is_lent`: all of that is its own from the start. */
+struct range_row_room *range_row_room_new(uint64_t most_bytes, bool is_lent);
+void range_row_room_free(struct range_row_room *room);
+/* A read has missed the key. Returns whether its row is worth keeping. */
+bool range_row_room_wants(struct range_row_room *room, struct slice key);
+/* Whether so much more fits now. Only the second also asks for room, for the next time. */
+bool range_row_room_fits(const struct range_row_room *room, uint64_t bytes);
+bool range_row_room_has(struct range_row_room *room, uint64_t bytes);
+void range_row_room_change(struct range_row_room *room, int64_t bytes); /* of what is used */
+/* Whether the tables are to evict. */
+bool range_row_room_is_short(const struct range_row_room *room);
+/* For cache_loan.c, in each tick: how much it should be lent, if it may have `most_bytes`. That is
+ * more only until the tables have shrunk. */
+uint64_t range_row_room_plan(struct range_row_room *room, uint64_t most_bytes,
+                             struct storage_engine *engine);
+void range_row_room_set_lent(struct range_row_room *room, uint64_t bytes);
 
 /* ---- passes.c: any thread ---- */
 

@@ -70,6 +70,7 @@ struct range_store {
     _Atomic uint32_t version;           /* that every node of the cluster knows */
     _Atomic bool is_informed;           /* placement has given it the settings and the phase */
     _Atomic bool visit_waits;           /* one worker waits for another (neighbour.c) */
+    _Atomic uint64_t issued_ts;         /* the last timestamp that any worker has got; 0: none */
     _Atomic uint64_t history_held;      /* no safe point passes it; UINT64_MAX: nobody holds it */
     _Atomic uint64_t phase;             /* its number, and the role in the top two bits */
     _Atomic uint64_t moment_ts;         /* of a standby */
@@ -101,10 +102,12 @@ struct range_store {
     struct range_deadlines *deadlines;
     struct range_cache_loan *cache_loan;
     struct range_passes *passes;
+    struct range_row_room *row_room;
     struct range_background *background; /* inbox/ */
     struct range_disk_pool *disk;        /* disk/ */
     struct range_syncer *syncer;
     struct range_authorizer *authorizer;       /* requests/ */
+    struct range_permits *permits;             /* read/ */
     struct range_checksums *checksums;         /* compare/ */
     struct range_order_reports *order_reports; /* admin/ */
     struct range_tombstones *tombstones;       /* replica/ */

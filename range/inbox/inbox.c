@@ -87,8 +87,7 @@ static enum status push_requests(struct range_worker *worker, struct range_sessi
     return push(worker, RANGE_LANE_CLIENTS, item);
 }
 
-/* Checks a request frame's walk, so that the worker's cannot fail. */
-static enum status check_requests(struct slice frame, struct decoder *ret_calls) {
+enum status range_inbox_check_requests(struct slice frame, struct decoder *ret_calls) {
     enum status status = range_frame_open(frame, ret_calls);
     if (status != STATUS_OK) return status;
     struct decoder walk = *ret_calls;
@@ -134,12 +133,12 @@ static enum status split_requests(struct range_store *store, struct range_sessio
     return STATUS_OK;
 }
 
-enum status range_store_requests(struct range_store *store, struct range_session *session,
+enum status range_inbox_requests(struct range_store *store, struct range_session *session,
                                  struct slice frame) {
-    struct decoder calls;
-    enum status status = check_requests(frame, &calls);
-    if (status != STATUS_OK) return status;
     if (store->worker_count == 1) return push_requests(store->workers[0], session, frame);
+    struct decoder calls;
+    enum status status = range_frame_open(frame, &calls);
+    ASSERT(status == STATUS_OK);
     return split_requests(store, session, calls);
 }
 

@@ -50,6 +50,12 @@ static inline struct slice range_item_bytes(const struct range_item *item) {
     return slice_make(item->data, item->len);
 }
 
+/* Checks a request frame's walk, so that no later one can fail. CORRUPTION. */
+enum status range_inbox_check_requests(struct slice frame, struct decoder *ret_calls) MUST_CHECK;
+/* Hands a checked frame to the workers. BUSY: nothing was taken. */
+enum status range_inbox_requests(struct range_store *store, struct range_session *session,
+                                 struct slice frame) MUST_CHECK;
+
 /* A snapshot of the other range is not taken because this one holds a part of its keys: it may be
  * no more. */
 void range_inbox_overlapped(struct range_store *store, uint64_t range_id,

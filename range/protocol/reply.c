@@ -2,7 +2,8 @@
  *
  *   OK                    kind u8 ‖ by kind:
  *     GET                   row_count varint ‖ (version varint ‖ value, only when version > 0)* ‖
- *                           as_of varint, only when the reply is dated
+ *                           as_of varint, only when the reply is dated ‖ since_ts varint, only of
+ *                           a part of a batch
  *     SCAN                  flags u8 (bit 0 more) ‖ resume key, only when there is more ‖
  *                           row_count varint ‖ (key ‖ version varint ‖ value)* ‖ as_of varint,
  *                           only when the reply is dated
@@ -57,8 +58,17 @@ static void encode_descriptor(struct buf *frame, const struct range_descriptor *
     if (descriptor) range_descriptor_encode(frame, descriptor);
 }
 
+/* A frame that grew row by row would be copied at each doubling. */
+static void reserve_rows(struct buf *frame, const struct range_reply *reply) {
+    size_t bytes = RANGE_ROW_BYTES + (reply->more ? reply->resume.len : 0);
+    for (uint32_t i = 0; i < reply->row_count; i++)
+        bytes += RANGE_ROW_BYTES + reply->rows[i].key.len + reply->rows[i].value.len;
+    buf_reserve(frame, bytes);
+}
+
 static void encode_rows(struct buf *frame, const struct range_reply *reply) {
     bool scan = reply->kind == RANGE_SCAN;
+    reserve_rows(frame, reply);
     if (reply->with_meta || reply->count_only) {
         frame->data[frame->len - 1] |= KIND_HAS_OPTIONS;
         encode_u8(frame, (reply->with_meta ? OPTION_META : 0) |
@@ -76,6 +86,7 @@ static void encode_rows(struct buf *frame, const struct range_reply *reply) {
         if (scan || row->version > 0) encode_bytes(frame, row->value);
     }
     if (reply->dated) encode_varint(frame, reply->as_of);
+    if (reply->is_part) encode_varint(frame, reply->since_ts);
 }
 
 static void encode_progress(struct buf *frame, const struct range_reply *reply) {
@@ -219,6 +230,8 @@ static void decode_rows(struct decoder *in, struct arena *arena, struct range_re
     }
     reply->dated = !in->failed && decoder_left(in) > 0;
     if (reply->dated) reply->as_of = decode_varint(in);
+    reply->is_part = !scan && !in->failed && decoder_left(in) > 0;
+    if (reply->is_part) reply->since_ts = decode_varint(in);
 }
 
 static void decode_progress(struct decoder *in, struct arena *arena, struct range_reply *reply) {

@@ -5,7 +5,8 @@
  *             byte_limit varint ‖ start (varint length, bytes) ‖ end (varint length, bytes) ‖
  *             with bit 2 of the flags: sample_bytes varint, not 0
  *             mode := read_mode u8 (with bit 7: a stale one with a greatest age; with bit 5: a
- *                     linearizable one or one at a timestamp that a follower may serve) ‖
+ *                     linearizable one or one at a timestamp that a follower may serve; with
+ *                     bit 3: a linearizable GET that is part of a batch) ‖
  *                     at u64, only for RANGE_READ_AT ‖ greatest age in ms, varint, only with bit 7
  *             A GET may have a claim instead of a mode: 0x40 ‖ action u8 ‖ claim_flag u8 ‖
  *             priority zigzag ‖ age varint ‖ request id (varint length, bytes) ‖
@@ -51,6 +52,7 @@
 #define MODE_CLAIM 0x40u
 #define MODE_FOLLOWER 0x20u
 #define MODE_RECORD 0x10U
+#define MODE_PART 0x08U
 #define WATCH_PREVIOUS_VALUES 1u
 
 void range_frame_begin(struct buf *frame) {
@@ -70,7 +72,8 @@ static void encode_changes(struct buf *frame, const struct range_request *reques
 static void encode_read_mode(struct buf *frame, const struct range_request *request) {
     bool limited = request->read_mode == RANGE_READ_STALE && request->max_age_ms > 0;
     encode_u8(frame, (uint8_t)(request->read_mode | (limited ? MODE_MAX_AGE : 0) |
-                               (request->follower ? MODE_FOLLOWER : 0)));
+                               (request->follower ? MODE_FOLLOWER : 0) |
+                               (request->is_part ? MODE_PART : 0)));
     if (request->read_mode == RANGE_READ_AT) encode_u64(frame, request->at);
     if (limited) encode_varint(frame, request->max_age_ms);
 }
@@ -227,6 +230,8 @@ static void decode_read_mode(struct decoder *in, uint8_t mode, struct range_requ
         if (request->max_age_ms == 0) in->failed = true; /* there is a shorter way to say it */
         return;
     }
+    request->is_part = request->kind == RANGE_GET && mode == (RANGE_READ_LINEARIZABLE | MODE_PART);
+    if (request->is_part) mode = RANGE_READ_LINEARIZABLE;
     request->follower = mode == (RANGE_READ_LINEARIZABLE | MODE_FOLLOWER) ||
                         mode == (RANGE_READ_AT | MODE_FOLLOWER);
     if (request->follower) mode &= (uint8_t)~MODE_FOLLOWER;
@@ -407,6 +412,13 @@ enum status range_request_decode(struct slice call, struct arena *arena,
         return STATUS_UNSUPPORTED;
     }
     return decoder_finished(&in) ? STATUS_OK : STATUS_CORRUPTION;
+}
+
+bool range_request_is_read(struct slice call) {
+    struct decoder in = decoder_make(call);
+    (void)decode_varint(&in); /* the call id */
+    const uint8_t kind = decode_u8(&in) & ~(KIND_HAS_USER | KIND_HAS_OPTIONS);
+    return kind == RANGE_GET || kind == RANGE_SCAN;
 }
 
 enum status range_request_peek(struct slice call, uint64_t *ret_call_id, uint64_t *ret_range_id) {

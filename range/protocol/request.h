@@ -96,6 +96,10 @@ struct range_request {
     struct slice client;
     enum range_read_mode read_mode;
     bool follower; /* READ_LINEARIZABLE, READ_AT: a replica that does not lead may serve it */
+    /* GET, READ_LINEARIZABLE: it is one part of a batch over several ranges, so the reply says for
+     * which timestamps its rows hold. Since cluster version 11. */
+    bool is_part;
+    uint64_t issued_ts; /* within a node: the newest timestamp that it knew when the request came */
     /* The body is folded, and the router takes folded replies. */
     bool short_keys;
     /* WRITE: its sender has locked for update what it writes, so it waits for no such lock. */
@@ -182,6 +186,7 @@ struct range_row {
     struct slice value;
     uint64_t version;      /* commit timestamp; 0: absent (GET) */
     struct mvcc_meta meta; /* if it was asked for; zeros: absent */
+    uint64_t absent_ts;    /* within a node: an absent key has been so since then */
 };
 
 struct range_reply {
@@ -219,6 +224,10 @@ struct range_reply {
     bool dated;                 /* GET, SCAN: it was asked for as a stale read or at a timestamp */
     uint64_t as_of; /* dated: every write of the range up to this commit timestamp is shown, and
                        none above it; 0: the range had no write yet */
+    /* GET, dated, to a request that `is_part`: the rows are those at each timestamp from `since_ts`
+     * to `as_of`. That may be none. */
+    bool is_part;
+    uint64_t since_ts;
     struct txn_outcome outcome; /* WRITE */
     /* DESCRIBE: of a leader that may have been followed by another meanwhile. What is done about it
      * names the descriptor's epoch, and is refused if that is not the present one. */
@@ -246,6 +255,8 @@ enum status range_request_decode(struct slice call, struct arena *arena,
 enum status range_reply_decode(struct slice call, struct arena *arena,
                                struct range_descriptor *descriptor_storage,
                                struct range_reply *reply) MUST_CHECK;
+/* Whether a call is a GET or a SCAN, by its head alone. */
+bool range_request_is_read(struct slice call);
 /* Just the range id (of a request) or call id, for dispatch. */
 enum status range_request_peek(struct slice call, uint64_t *ret_call_id,
                                uint64_t *ret_range_id) MUST_CHECK;

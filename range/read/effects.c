@@ -20,6 +20,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "range/deadlines.h"
+#include "range/read/permit.h"
 #include "range/renewals/renewals.h"
 #include "txn/evaluate.h"
 
@@ -105,8 +106,10 @@ static void note(struct range_replica *replica, struct slice whole_key, struct s
     if (id.len > 0) memcpy(at + sizeof(record) + key.len, id.data, id.len);
 }
 
-static void on_version(void *ctx, struct slice key, uint64_t commit_ts) {
+static void on_version(void *ctx, struct slice key, const struct mvcc_version *version) {
     const struct range_replica *replica = ctx;
+    const uint64_t commit_ts = version->commit_ts;
+    if (replica->reads->permit) range_keep_write(replica->reads->permit, key, version);
     if (replica->leads)
         range_deadlines_note(replica->worker->store->deadlines, range_replica_id(replica), key,
                              commit_ts);
@@ -155,6 +158,7 @@ void range_effects_observe(struct range_replica *replica, struct txn_span *span)
 
 void range_effects_forget(struct range_replica *replica) {
     *replica->effects = (struct range_replica_effects){0};
+    range_permit_end(replica);
 }
 
 static struct range_effect effect_of(const struct record *record) {

@@ -2,8 +2,10 @@
 #ifndef FLOTILLA_RANGE_READ_INTERNAL_H
 #define FLOTILLA_RANGE_READ_INTERNAL_H
 
+#include "base/numbers.h"
 #include "range/read/intervals.h"
 #include "range/read/read.h"
+#include "storage/mvcc.h"
 
 struct txn_lock;
 
@@ -125,6 +127,8 @@ struct range_replica_reads {
     uint32_t round_first, round_count; /* a ring */
     struct list_node indexed;          /* know their index, wait for it to be applied */
     struct list_node in_reading;       /* worker->reads->reading: one of them is filled */
+    struct range_permit *permit;       /* NULL: it keeps no rows (permit.h) */
+    uint64_t permits_ended;            /* calls of range_permit_end */
 };
 
 /* Of one worker. Each holds up to RANGE_REPLY_BYTES_MAX. */
@@ -157,6 +161,10 @@ struct range_worker_reads {
     uint64_t counted_total;
     struct range_deletion deletions[RANGE_DELETIONS_MAX]; /* of the round of applying at hand */
     uint32_t deletion_count;
+    struct list_node permits, ended; /* struct range_permit; the first in the order of eviction */
+    struct list_node valid;          /* the permits that may have readers */
+    uint64_t entry_count;            /* of all their tables */
+    uint64_t hand_owed;              /* steps of eviction, in parts of one (keep.c) */
 };
 
 /* ---- read_at.c ---- */
@@ -186,12 +194,35 @@ struct range_get {
     struct slice record_id;              /* as in range_request */
 };
 
+/* A get ends early when its reply is full or its steps are spent. The router asks for the rest. */
+struct range_tally {
+    uint64_t steps;
+    size_t bytes;
+};
+
+static inline bool range_tally_has_room(const struct range_tally *tally, uint64_t steps_max) {
+    return tally->bytes < RANGE_REPLY_BYTES_MAX && tally->steps < steps_max;
+}
+
+static inline void range_tally_add(struct range_tally *tally, const struct range_row *row) {
+    tally->bytes += RANGE_ROW_BYTES + row->value.len;
+    tally->steps += RANGE_GET_STEPS + row->value.len / MVCC_STEP_BYTES;
+}
+
+/* Sets `since_ts` in the reply to a get, once that has its rows. */
+static inline void range_rows_date(struct range_reply *reply) {
+    for (uint32_t i = 0; reply->is_part && i < reply->row_count; i++)
+        reply->since_ts =
+            max_u64(reply->since_ts, max_u64(reply->rows[i].version, reply->rows[i].absent_ts));
+}
+
 struct range_scan {
     struct slice start, end; /* within the range; empty end: no end */
     uint64_t at, steps_max;
     uint64_t sample_bytes; /* as in range_request */
     uint32_t row_limit, byte_limit;
     bool reverse, keys_only;
+    bool is_of_users;       /* it has an end, and shows no reserved key */
     bool is_snapshot;       /* the next page will be read at the same timestamp */
     bool clipped;           /* a lock has ended the span early, so there is more behind it */
     bool is_load;           /* it counts as work of its range */

@@ -35,7 +35,7 @@ struct range_effect {
 /* The next commands of the replica are evaluated in `span`: their versions are noted, and the
  * watches of their keys are woken. */
 void range_effects_observe(struct range_replica *replica, struct txn_span *span);
-/* The range holds versions that were not noted, or it leaves its worker. */
+/* The range holds versions that were not noted, or it leaves its worker. Its permit ends too. */
 void range_effects_forget(struct range_replica *replica);
 /* Up to `most` of the newest keys that got a version, the newest first; returns how many. */
 uint32_t range_effects_newest(const struct range_replica *replica, struct range_effect *effects,
@@ -63,6 +63,26 @@ bool range_read_follower_hear(struct range_replica *replica, const struct raft_m
 void range_deletions_note(struct range_replica *replica, const struct txn_command *command);
 /* The round is in the engine: the worker learns which spans its large deletions have emptied. */
 void range_deletions_learn(struct range_worker *worker);
+
+/* ---- keep.c ---- */
+
+/* Frees up to so many entries of the tables whose permits have ended. */
+void range_keep_free_ended(struct range_worker *worker, uint64_t steps);
+void range_keep_tick(struct range_worker *worker);
+
+/* ---- permit.c ---- */
+
+struct range_permits *range_permits_new(void);
+void range_permits_free(struct range_permits *permits);
+/* Gives, extends or withdraws the replica's permit, if it has one. Before its messages leave. */
+void range_permit_review(struct range_replica *replica);
+/* Before and after each round in which the replica applies anything. */
+void range_permit_pause(struct range_replica *replica);
+void range_permit_resume(struct range_replica *replica);
+/* Its table is void, and so is what the reads under way would put there. */
+void range_permit_end(struct range_replica *replica);
+void range_permit_end_all(struct range_worker *worker);
+void range_permit_tick(struct range_worker *worker);
 
 /* ---- read.c ---- */
 

@@ -1,9 +1,11 @@
-/* The rows of a get or a scan that may be served now (read.c decides that). What the engine has in
- * memory is answered at once; any other read goes to the disk pool (slow_read.c). */
+/* The rows of a get or a scan that may be served now (read.c decides that). What the leader's table
+ * or the engine has in memory is answered at once; any other read goes to the disk pool
+ * (slow_read.c). The table is offered what the engine has shown (keep.c). */
 #include "range/read/slow_read.h"
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "range/read/permit.h"
 #include "range/renewals/renewals.h"
 #include "range/requests/requests.h"
 #include "range/stats/stats.h"
@@ -18,6 +20,7 @@
 #define RECENT_GETS 64U
 #define ALL_MISS 65536U
 #define GETS_PER_PROBE 16U
+#define TABLE_STEPS_PER_STEP 4U /* of the engine: they take as long */
 
 /* ---- reading, on any thread ---- */
 
@@ -38,7 +41,7 @@ static enum status get_row(const struct mvcc_reader *reader, struct slice key,
     if (query->request_id.len > 0) return get_record(reader, key, query, value, ret_row);
     struct mvcc_version version;
     enum status status = mvcc_get(reader, key, query->at, value, &version);
-    *ret_row = (struct range_row){0};
+    *ret_row = (struct range_row){.absent_ts = status == STATUS_OK ? version.commit_ts : 0};
     if (status == STATUS_OK && version.kind == MVCC_PUT)
         *ret_row = (struct range_row){.version = version.commit_ts,
                                       .value = version.value,
@@ -46,82 +49,9 @@ static enum status get_row(const struct mvcc_reader *reader, struct slice key,
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
-/* A get ends early when its reply is full or its steps are spent. The router asks for the rest. */
-struct tally {
-    uint64_t steps;
-    size_t bytes;
-};
-
-static bool has_room(const struct tally *tally, uint64_t steps_max) {
-    return tally->bytes < RANGE_REPLY_BYTES_MAX && tally->steps < steps_max;
-}
-
-static void count_row(struct tally *tally, const struct range_row *row) {
-    tally->bytes += RANGE_ROW_BYTES + row->value.len;
-    tally->steps += RANGE_GET_STEPS + row->value.len / MVCC_STEP_BYTES;
-}
-
-struct page {
-    const struct range_scan *scan;
-    struct arena *arena;
-    struct range_reply *reply; /* `resume`: a row did not fit, the proof that there is more */
-    uint32_t cap;
-    size_t bytes;
-};
-
-static void grow_page(struct page *page) {
-    struct range_reply *reply = page->reply;
-    page->cap = page->cap ? page->cap * 2 : 32;
-    struct range_row *rows = ARENA_NEW_ARRAY(page->arena, struct range_row, page->cap);
-    if (reply->row_count > 0) memcpy(rows, reply->rows, reply->row_count * sizeof(*rows));
-    reply->rows = rows;
-}
-
-static bool add_row(void *ctx, struct slice key, const struct mvcc_version *version) {
-    struct page *page = ctx;
-    const struct range_scan *scan = page->scan;
-    struct range_reply *reply = page->reply;
-    if (reply->count_only) {
-        reply->count++;
-        return true;
-    }
-    uint32_t count = reply->row_count;
-    struct slice value = scan->keys_only ? SLICE_EMPTY : version->value;
-    size_t bytes = RANGE_ROW_BYTES + key.len + value.len;
-    if (count == scan->row_limit || (count > 0 && page->bytes + bytes > scan->byte_limit)) {
-        reply->resume = scan->reverse ? reply->rows[count - 1].key : arena_copy(page->arena, key);
-        return false;
-    }
-    if (count == page->cap) grow_page(page);
-    reply->rows[reply->row_count++] =
-        (struct range_row){.key = arena_copy(page->arena, key),
-                           .value = arena_copy(page->arena, value),
-                           .version = version->commit_ts,
-                           .meta = mvcc_meta_resolve(version->meta, version->commit_ts)};
-    page->bytes += bytes;
-    return true;
-}
-
-enum status range_rows_read_page(const struct mvcc_reader *reader, const struct range_scan *scan,
-                                 struct range_legs *legs, struct range_reply *reply,
-                                 uint64_t *ret_steps) {
-    struct arena *arena = legs->arena;
-    struct page page = {.scan = scan, .arena = arena, .reply = reply};
-    struct mvcc_pace pace = {
-        .steps_left = scan->steps_max, .dead = range_legs_found, .dead_ctx = legs};
-    enum status status = STATUS_OK;
-    for (uint32_t i = 0; i < legs->count; i++) {
-        status = mvcc_scan_versions(reader, legs->legs[i].start, legs->legs[i].end, scan->at,
-                                    scan->reverse, add_row, &page, &pace);
-        if (status != STATUS_OK || pace.resume.len > 0 || reply->resume.len > 0) break;
-    }
-    if (pace.resume.len > 0) reply->resume = arena_copy(arena, slice_from_buf(&pace.resume));
-    if (reply->resume.len == 0 && scan->clipped)
-        reply->resume = scan->reverse ? scan->start : scan->end;
-    reply->more = reply->resume.len > 0;
-    *ret_steps = scan->steps_max - pace.steps_left;
-    buf_done(&pace.resume);
-    return status;
+/* A key without any version may have had one that is swept. */
+static void date_absence(struct range_row *row, uint64_t oldest_ts) {
+    if (row->version == 0 && row->absent_ts == 0) row->absent_ts = oldest_ts;
 }
 
 void range_rows_count_page(struct range_replica *replica, const struct range_scan *scan,
@@ -133,7 +63,7 @@ void range_rows_count_page(struct range_replica *replica, const struct range_sca
 
 struct wanted_key {
     struct slice key;
-    bool is_read;
+    bool was_known, is_read;
     struct range_row row;
     struct buf value;
 };
@@ -144,6 +74,8 @@ struct slow_get {
     struct wanted_key *keys;
     uint32_t key_count;
     _Atomic size_t value_bytes;
+    struct range_fill_basis basis;
+    uint64_t oldest_ts; /* of the range */
 };
 
 /* The first key is read in any case, so that the get makes progress. */
@@ -157,6 +89,7 @@ static void run_get(struct range_disk_read *base, uint32_t part) {
         enum status status =
             get_row(&get->read.reader, key->key, &get->query, &key->value, &key->row);
         range_slow_read_require(&get->read, "read", status);
+        date_absence(&key->row, get->oldest_ts);
         key->is_read = true;
         atomic_fetch_add(&get->value_bytes, key->value.len);
         atomic_fetch_add(&base->bytes, key->value.len);
@@ -167,18 +100,22 @@ static void send_get(struct range_disk_read *base, struct range_replica *replica
     struct slow_get *get = CONTAINER_OF(base, struct slow_get, read.base);
     struct range_reply *reply = &get->read.reply;
     struct slice *keys = ARENA_NEW_ARRAY(&get->read.arena, struct slice, get->key_count);
-    struct tally tally = {0};
+    struct range_tally tally = {0};
     reply->rows = ARENA_NEW_ARRAY(&get->read.arena, struct range_row, get->key_count);
     for (uint32_t i = 0; i < get->key_count && get->keys[i].is_read; i++) {
-        if (!has_room(&tally, range_read_steps_max(base->job.worker))) break;
+        if (!range_tally_has_room(&tally, range_read_steps_max(base->job.worker))) break;
         keys[i] = get->keys[i].key;
         reply->rows[reply->row_count++] = get->keys[i].row;
-        count_row(&tally, &get->keys[i].row);
+        range_tally_add(&tally, &get->keys[i].row);
     }
     struct range_replica *served = range_worker_find(base->job.worker, base->range_id);
     if (served) range_work_get(served, keys, reply->row_count, tally.steps);
+    range_rows_date(reply);
     range_renewals_show(base->job.worker, served, keys, reply);
     range_slow_read_reply(base, replica);
+    for (uint32_t i = 0; i < reply->row_count; i++)
+        if (!get->keys[i].was_known)
+            range_keep_row(served, &get->basis, keys[i], &get->keys[i].row);
 }
 
 static void free_get(struct range_disk_read *base) {
@@ -189,20 +126,33 @@ static void free_get(struct range_disk_read *base) {
     memory_free(get);
 }
 
-static const struct range_row *row_from_lock(const struct range_get *get, uint32_t index) {
-    return get->from_locks ? get->from_locks[index] : NULL;
+static struct wanted_key want_key(struct arena *arena, struct slice key,
+                                  const struct range_row *known) {
+    struct wanted_key wanted = {.key = arena_copy(arena, key)};
+    if (!known) return wanted;
+    wanted.was_known = wanted.is_read = true;
+    wanted.row = *known;
+    wanted.row.key = SLICE_EMPTY;
+    wanted.row.value = arena_copy(arena, known->value);
+    return wanted;
 }
 
-static struct wanted_key want_key(struct arena *arena, const struct range_get *get,
-                                  uint32_t index) {
-    const struct range_row *row = row_from_lock(get, index);
-    struct slice key = arena_copy(arena, get->keys[index]);
-    if (!row) return (struct wanted_key){.key = key};
-    return (struct wanted_key){.key = key,
-                               .is_read = true,
-                               .row = {.version = row->version,
-                                       .value = arena_copy(arena, row->value),
-                                       .meta = row->meta}};
+static struct range_fill_basis basis_of(const struct range_replica *replica,
+                                        const struct range_get *get) {
+    if (get->record_id.len > 0 || get->from_locks) return (struct range_fill_basis){0};
+    return range_keep_basis(replica, get->at);
+}
+
+/* The key's row if it needs no engine: that of an announced commit, or of the table. */
+static bool find_known(const struct range_replica *replica, const struct range_get *get,
+                       uint32_t index, struct range_row *ret_row) {
+    const struct range_permit *permit = replica->reads->permit;
+    if (get->from_locks && get->from_locks[index]) {
+        *ret_row = *get->from_locks[index];
+        return true;
+    }
+    return permit && get->record_id.len == 0 &&
+           range_table_get(&permit->table, get->keys[index], get->at, ret_row);
 }
 
 static struct txn_request_query query_of(const struct range_replica *replica,
@@ -231,8 +181,16 @@ static uint32_t get_from_disk(struct range_replica *replica, struct range_client
     get->query.request_id = arena_copy(arena, asked->record_id);
     get->key_count = count;
     get->keys = ARENA_NEW_ARRAY(arena, struct wanted_key, count);
-    for (uint32_t i = 0; i < count; i++)
-        get->keys[i] = want_key(arena, asked, i);
+    get->basis = basis_of(replica, asked);
+    get->oldest_ts = range_state_oldest_ts(&replica->range_state);
+    size_t known_bytes = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct range_row row;
+        const bool is_known =
+            known_bytes < RANGE_REPLY_BYTES_MAX && find_known(replica, asked, i, &row);
+        get->keys[i] = want_key(arena, asked->keys[i], is_known ? &row : NULL);
+        known_bytes += get->keys[i].row.value.len;
+    }
     range_slow_read_submit(&get->read, replica, client);
     return count;
 }
@@ -242,6 +200,7 @@ struct slow_scan {
     struct range_scan scan;
     struct range_legs legs;
     struct range_count_key counted;
+    struct range_fill_basis basis;
     uint64_t steps;
 };
 
@@ -249,7 +208,7 @@ static void run_scan(struct range_disk_read *base, uint32_t part) {
     struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
     struct range_slow_read *read = &slow->read;
     enum status status =
-        range_rows_read_page(&read->reader, &slow->scan, &slow->legs, &read->reply, &slow->steps);
+        range_page_read(&read->reader, &slow->scan, &slow->legs, &read->reply, &slow->steps);
     range_slow_read_require(read, "scan", status);
     atomic_store(&base->bytes, read->arena.used_bytes);
 }
@@ -265,6 +224,7 @@ static void send_scan(struct range_disk_read *base, struct range_replica *replic
     if (range_legs_are_current(&slow->legs, served))
         range_scan_ahead_begin(served, &slow->scan, &slow->read.reply);
     range_slow_read_reply(base, replica);
+    range_keep_page(served, &slow->basis, &slow->scan, &slow->read.reply);
 }
 
 static void free_scan(struct range_disk_read *base) {
@@ -284,6 +244,7 @@ static bool scan_from_disk(struct range_replica *replica, struct range_client *c
     slow->read.reply = *reply;
     slow->read.uncached = range_slow_read_is_pass(replica->worker, scan);
     slow->scan = *scan;
+    slow->basis = range_keep_basis(replica, scan->at);
     if (reply->count_only) slow->counted = range_counted_key(replica, scan);
     slow->scan.start = arena_copy(&slow->read.arena, scan->start);
     slow->scan.end = arena_copy(&slow->read.arena, scan->end);
@@ -312,37 +273,82 @@ static void note_lookup(struct range_worker_reads *reads, enum status status) {
     if (status == STATUS_BUSY) reads->misses += ALL_MISS / RECENT_GETS;
 }
 
+/* The rows of a get, as far as the worker has come with them. */
+struct found {
+    struct range_row *rows;
+    bool *was_known;
+    uint32_t count, known_count;
+    struct range_tally tally;
+};
+
+/* BUSY: a key needs the disk. */
+static enum status find_at_once(struct range_replica *replica, const struct range_get *get,
+                                struct found *found) {
+    struct range_worker *worker = replica->worker;
+    const struct mvcc_reader reader = {.engine = worker->store->cached};
+    const struct txn_request_query query = query_of(replica, get);
+    const uint64_t steps_max = range_read_steps_max(worker);
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && found->count < get->key_count &&
+           range_tally_has_room(&found->tally, steps_max)) {
+        const uint32_t index = found->count;
+        struct range_row *row = &found->rows[index];
+        found->was_known[index] = find_known(replica, get, index, row);
+        if (found->was_known[index]) {
+            found->known_count++;
+        } else if (found->known_count == index && skips_cache(worker)) {
+            return STATUS_BUSY;
+        } else {
+            status = get_row(&reader, get->keys[index], &query, &worker->scratch, row);
+            date_absence(row, range_state_oldest_ts(&replica->range_state));
+            /* The scratch holds one value; a single one needs no copy. */
+            if (get->key_count > 1) row->value = arena_copy(&worker->arena, row->value);
+        }
+        found->count++;
+        range_tally_add(&found->tally, row);
+    }
+    if (found->known_count < found->count) note_lookup(worker->reads, status);
+    return status;
+}
+
 uint32_t range_rows_get(struct range_replica *replica, struct range_client *client,
                         struct range_reply *reply, const struct range_get *get) {
     struct range_worker *worker = replica->worker;
-    struct mvcc_reader reader = {.engine = worker->store->cached};
-    struct range_row *rows = ARENA_NEW_ARRAY(&worker->arena, struct range_row, get->key_count);
-    uint64_t steps_max = range_read_steps_max(worker);
-    const struct txn_request_query query = query_of(replica, get);
-    struct tally tally = {0};
-    enum status status = skips_cache(worker) ? STATUS_BUSY : STATUS_OK;
-    uint32_t count = 0;
-    while (status == STATUS_OK && count < get->key_count && has_room(&tally, steps_max)) {
-        struct range_row *row = &rows[count];
-        if (row_from_lock(get, count))
-            *row = *row_from_lock(get, count);
-        else
-            status = get_row(&reader, get->keys[count], &query, &worker->scratch, row);
-        count++;
-        /* The scratch holds one value; a single one needs no copy. */
-        if (get->key_count > 1) row->value = arena_copy(&worker->arena, row->value);
-        count_row(&tally, row);
-    }
-    if (count > 0) note_lookup(worker->reads, status);
-    charge_turn(worker, tally.steps, status);
+    struct found found = {.rows = ARENA_NEW_ARRAY(&worker->arena, struct range_row, get->key_count),
+                          .was_known = ARENA_NEW_ARRAY(&worker->arena, bool, get->key_count)};
+    const enum status status = find_at_once(replica, get, &found);
+    charge_turn(worker, found.tally.steps, status);
+    if (replica->reads->permit) range_keep_note_reads(replica->reads->permit, found.known_count);
     if (status == STATUS_BUSY) return get_from_disk(replica, client, reply, get);
     if (status != STATUS_OK) range_worker_fatal(worker, "read", range_replica_id(replica), status);
-    range_work_get(replica, get->keys, count, tally.steps);
-    reply->rows = rows;
-    reply->row_count = count;
+    range_work_get(replica, get->keys, found.count, found.tally.steps);
+    reply->rows = found.rows;
+    reply->row_count = found.count;
+    range_rows_date(reply);
     range_renewals_show(worker, replica, get->keys, reply);
     range_client_reply(worker, client, reply);
-    return count;
+    const struct range_fill_basis basis = basis_of(replica, get);
+    for (uint32_t i = 0; i < found.count; i++)
+        if (!found.was_known[i]) range_keep_row(replica, &basis, get->keys[i], &found.rows[i]);
+    return found.count;
+}
+
+/* A page from the table is quick, so it need not make room for writers. */
+static bool scan_table(struct range_replica *replica, struct range_client *client,
+                       const struct range_reply *reply, const struct range_scan *scan) {
+    struct range_worker *worker = replica->worker;
+    struct range_permit *permit = replica->reads->permit;
+    if (!permit || !scan->is_of_users || reply->count_only) return false;
+    struct range_reply filled = *reply;
+    struct range_scan whole = *scan;
+    uint64_t steps = 0;
+    whole.steps_max = range_read_steps_max(worker);
+    if (!range_table_scan(&permit->table, &whole, &worker->arena, &filled, &steps)) return false;
+    charge_turn(worker, 1 + steps / TABLE_STEPS_PER_STEP, STATUS_OK);
+    range_keep_note_reads(permit, 1);
+    range_rows_count_page(replica, scan, &filled, steps);
+    range_client_reply(worker, client, &filled);
+    return true;
 }
 
 /* BUSY: the page needs the disk, or more steps than the worker may take for it. */
@@ -354,7 +360,7 @@ static enum status read_page_at_once(struct range_replica *replica, const struct
     struct range_legs legs;
     if (scan->is_beside_writers) share.steps_max = RANGE_SCAN_SHARE_STEPS;
     range_legs_plan(replica, scan, &worker->arena, &legs);
-    enum status status = range_rows_read_page(&reader, &share, &legs, reply, ret_steps);
+    enum status status = range_page_read(&reader, &share, &legs, reply, ret_steps);
     charge_turn(worker, *ret_steps, status);
     if (status == STATUS_OK || status == STATUS_BUSY) range_legs_report(&legs, replica);
     const bool is_cut_short = share.steps_max < scan->steps_max && *ret_steps == share.steps_max &&
@@ -366,6 +372,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
                      const struct range_reply *reply, const struct range_scan *scan) {
     struct range_worker *worker = replica->worker;
     struct range_reply filled = *reply;
+    if (scan_table(replica, client, reply, scan)) return true;
     if (!reply->count_only && range_scan_ahead_serve(replica, client, reply, scan)) return true;
     struct range_count_key counted = {0};
     if (reply->count_only) counted = range_counted_key(replica, scan);
@@ -383,5 +390,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     range_scan_ahead_begin(replica, scan, &filled);
     range_renewals_show(worker, replica, NULL, &filled);
     range_client_reply(worker, client, &filled);
+    const struct range_fill_basis basis = range_keep_basis(replica, scan->at);
+    range_keep_page(replica, &basis, scan, &filled);
     return true;
 }

@@ -7,6 +7,7 @@
 
 #include "base/containers/hashmap.h"
 #include "base/memory.h"
+#include "range/read/permit.h"
 #include "range/renewals/renewals.h"
 #include "range/requests/requests.h"
 
@@ -22,6 +23,7 @@ struct range_page_ahead {
     struct range_page_ahead **slot; /* that holds it; NULL: none does any more */
     struct range_scan scan;
     struct range_legs legs;
+    struct range_fill_basis basis;
     struct storage_snapshot *snapshot; /* NULL: the pool is done with it */
     struct arena arena;
     struct range_reply rows;
@@ -66,6 +68,7 @@ static void answer(const struct range_page_ahead *page) {
     struct range_client *client = range_client_get(worker, page->session);
     range_client_reply(worker, client, &reply);
     range_client_put(worker, client);
+    range_keep_page(served, &page->basis, &page->scan, &reply);
 }
 
 /* ---- in the disk pool ---- */
@@ -75,7 +78,7 @@ static void run(struct range_disk_read *base, uint32_t part) {
     const struct mvcc_reader reader = {.engine = base->job.worker->store->engine,
                                        .snapshot = page->snapshot};
     enum status status =
-        range_rows_read_page(&reader, &page->scan, &page->legs, &page->rows, &page->steps);
+        range_page_read(&reader, &page->scan, &page->legs, &page->rows, &page->steps);
     if (status != STATUS_OK) range_worker_fatal(base->job.worker, "scan", base->range_id, status);
     atomic_store(&base->bytes, page->arena.used_bytes);
 }
@@ -143,6 +146,7 @@ void range_scan_ahead_begin(const struct range_replica *replica, const struct ra
     page->base.parts = 1;
     page->slot = slot;
     page->scan = *scan;
+    page->basis = range_keep_basis(replica, scan->at);
     page->scan.start = arena_copy(&page->arena, scan->reverse ? scan->start : reply->resume);
     page->scan.end = arena_copy(&page->arena, scan->reverse ? reply->resume : scan->end);
     range_legs_plan(replica, &page->scan, &page->arena, &page->legs);

@@ -4,7 +4,7 @@
 
 #include "range/disk/disk.h"
 #include "range/read/internal.h"
-#include "range/read/legs.h"
+#include "range/read/page.h"
 #include "storage/mvcc.h"
 
 /* Of its arena. Thousands may wait, and most have one short key. */
@@ -52,10 +52,6 @@ void range_counted_note(struct range_worker *worker, const struct range_count_ke
 
 /* ---- rows.c ---- */
 
-/* Fills the reply's rows, `more` and `resume`, from the legs' arena. Any thread. */
-enum status range_rows_read_page(const struct mvcc_reader *reader, const struct range_scan *scan,
-                                 struct range_legs *legs, struct range_reply *reply,
-                                 uint64_t *ret_steps) MUST_CHECK;
 /* Counts a page that is sent as work of its range. `replica` NULL: it has left this worker. */
 void range_rows_count_page(struct range_replica *replica, const struct range_scan *scan,
                            const struct range_reply *page, uint64_t steps);

@@ -86,6 +86,7 @@ void range_raise_epoch_apply(struct range_replica *replica, const struct raft_en
     uint64_t floor = raise.floor;
     if (range_state_binds(&replica->range_state) || raise.rest_id == range_replica_id(replica))
         return;
+    range_permit_end(replica);
     if (raise.history_ts != 0)
         range_history_begin(replica, raise.history_ts);
     else if (raise.forgets)

@@ -130,6 +130,7 @@ static void detach_parts(struct range_replica *replica) {
     range_propose_detach(replica);
     range_lock_wait_refuse_all(replica, RANGE_REPLY_NOT_LEADER);
     range_read_detach(replica);
+    range_permit_end(replica);
     range_renewals_forget(replica);
     range_transfer_detach(replica);
     range_change_step_down(replica);

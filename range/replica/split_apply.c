@@ -59,6 +59,7 @@ void range_split_apply(struct range_replica *replica, const struct raft_entry *e
         return;
     }
     struct range_descriptor right = {0};
+    range_permit_end(replica);
     range_lock_split(replica, split.key);
     make_halves(&replica->descriptor, &right, &split);
     range_merge_forget(replica);

@@ -323,6 +323,19 @@ bool range_may_see_locks(struct range_worker *worker, const struct range_client 
     return may;
 }
 
+bool range_authorize_read(struct range_store *store, const struct range_session *session,
+                          const struct range_request *request) {
+    if (session->user.len > 0) return false;
+    if (request->user.len == 0) return true;
+    struct access_policy *policy = range_authorizer_policy(store->authorizer);
+    struct range_permission_check check = {.policy = policy, .user = request->user};
+    const bool is_permitted = request->kind == RANGE_GET
+                                  ? permits_get(&check, request)
+                                  : range_permits_scan(&check, request->start, request->end);
+    access_policy_unref(policy);
+    return is_permitted;
+}
+
 bool range_authorize(struct range_worker *worker, struct range_client *client,
                      const struct range_request *request) {
     if (client->session->of_server && kinds[request->kind].is_admin) {

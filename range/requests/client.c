@@ -59,14 +59,6 @@ static bool withholds(struct range_session *session, const struct range_reply *r
            session->is_behind && session->is_behind(session);
 }
 
-/* A frame that grew row by row would be copied at each doubling. */
-static void reserve_page(struct buf *frame, const struct range_reply *reply) {
-    size_t bytes = 0;
-    for (uint32_t i = 0; i < reply->row_count; i++)
-        bytes += RANGE_ROW_BYTES + reply->rows[i].key.len + reply->rows[i].value.len;
-    buf_reserve(frame, bytes);
-}
-
 static void encode_with_short_keys(struct buf *frame, struct range_reply reply) {
     reply.short_keys = true;
     range_reply_encode(frame, &reply);
@@ -80,7 +72,6 @@ void range_client_reply(struct range_worker *worker, struct range_client *client
     reply = range_hide_bounds(worker, client, reply, &arena);
     if (client->frame.len == 0) range_frame_begin(&client->frame);
     size_t before = client->frame.len;
-    if (reply->kind == RANGE_SCAN) reserve_page(&client->frame, reply);
     if (client->takes_short_keys)
         encode_with_short_keys(&client->frame, *reply);
     else

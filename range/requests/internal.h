@@ -70,11 +70,19 @@ const struct range_reply *range_hide_bounds(struct range_worker *worker,
 /* ---- in_flight.c ---- */
 
 #define RANGE_IN_FLIGHT_SLOTS 8192U
-#define RANGE_IN_FLIGHT_FILTER_BYTES 32U
+#define RANGE_IN_FLIGHT_FILTER_WORDS 4U
 
+/* Only the worker writes these two, and a permit's readers look at them. */
 struct range_in_flight_slot {
-    uint64_t stamped_ts; /* of the newest command that was proposed with such a key */
-    uint32_t waiting;    /* such keys of commands that wait for a timestamp */
+    _Atomic uint64_t stamped_ts; /* of the newest command that was proposed with such a key */
+    _Atomic uint32_t waiting;    /* such keys of commands that wait for a timestamp */
+};
+
+/* Of a replica. */
+struct range_in_flight {
+    struct range_in_flight_slot all; /* which counts commands, of this leadership */
+    _Atomic uint64_t written[RANGE_IN_FLIGHT_FILTER_WORDS];
+    uint64_t moved_ts; /* up to here, its commands are in the slots of another worker */
 };
 
 /* The command is about to wait for a timestamp; and ends that wait, with 0 if it gets none. */
@@ -140,10 +148,8 @@ struct range_replica_commands {
     uint32_t waiting_count, pending_count;
     size_t pending_bytes;
     uint64_t last_proposed_ts; /* of the present leadership; 0: none */
-    uint64_t stamped_ts;       /* likewise, but only a command raises it */
-    uint64_t moved_ts;         /* up to here, its commands are in the slots of another worker */
-    uint8_t written[RANGE_IN_FLIGHT_FILTER_BYTES]; /* in_flight.c */
-    struct range_reservation *reservation;         /* NULL: none */
+    struct range_in_flight in_flight;
+    struct range_reservation *reservation; /* NULL: none */
 };
 
 struct range_ask {

@@ -90,6 +90,7 @@ struct range_pending {
     uint64_t lock_bytes;           /* a prewrite: reserved in the table of locks */
     uint64_t to_node;              /* TRANSFER */
     uint64_t at;                   /* READ: its timestamp; 0: the newest state */
+    uint64_t issued_ts;            /* READ: as in range_request */
     uint64_t answer; /* READ, in worker->reads->timed: the oracle's answer that it waits for */
 };
 
@@ -187,6 +188,10 @@ void range_authorizer_done(struct range_authorizer *authorizer);
  * it is answered. */
 bool range_authorize(struct range_worker *worker, struct range_client *client,
                      const struct range_request *request);
+/* Any thread. True if range_authorize would pass a GET or SCAN that only reads users' keys, and
+ * would record nothing. */
+bool range_authorize_read(struct range_store *store, const struct range_session *session,
+                          const struct range_request *request);
 /* A lock names keys of its whole transaction. So only those see it who may recover transactions. */
 bool range_may_see_locks(struct range_worker *worker, const struct range_client *client);
 
@@ -214,6 +219,12 @@ enum range_flight {
 void range_in_flight_note(struct range_pending *pending, const struct txn_command *command);
 enum range_flight range_in_flight(const struct range_replica *replica, const struct slice *keys,
                                   uint32_t count);
+/* Whether the slots of the replica's present worker have all of its writes. */
+bool range_in_flight_is_listed(const struct range_replica *replica);
+/* For any thread that has entered the replica's permit. These also count the writes whose
+ * timestamps are yet to be asked for. */
+bool range_in_flight_has_any(const struct range_replica *replica);
+bool range_in_flight_may_have(const struct range_replica *replica, struct slice key);
 /* The replica goes to another worker. */
 void range_in_flight_move(struct range_replica *replica, struct range_worker *to);
 

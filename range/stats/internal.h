@@ -98,9 +98,6 @@ bool range_usage_is_saturated(const struct range_worker *worker);
 
 /* ---- rates.c ---- */
 
-/* So many steps cost a node about as much as one small request. */
-#define RANGE_OPERATION_STEPS 16u
-
 /* Of a replica. */
 struct range_replica_rates {
     uint64_t writes, reads;      /* in all, at the last look */

@@ -68,6 +68,9 @@ bool range_usage_needs_two(const struct range_worker *worker, const struct range
 
 /* ---- work.c ---- */
 
+/* So many steps cost a node about as much as one small request. */
+#define RANGE_OPERATION_STEPS 16u
+
 /* Each counts what a request has cost beyond one operation. `bytes`: of the encoded command. */
 void range_work_write(struct range_replica *replica, const struct txn_command *command,
                       size_t bytes);

@@ -395,6 +395,7 @@ static bool check_read(const struct admission *call) {
 static struct range_pending *make_pending_read(const struct admission *call) {
     struct range_pending *pending = make_pending(call, RANGE_PENDING_READ);
     pending->bytes = call->call;
+    pending->issued_ts = call->request.issued_ts;
     pending->quorum = call->request.read_mode == RANGE_READ_INDEX;
     return pending;
 }
@@ -427,6 +428,7 @@ static void admit_read(struct admission *call) {
         if (check_room(call)) range_read_at_enqueue(make_pending_read(call), call->request.at);
         return;
     }
+    call->request.issued_ts = call->worker->oracle.newest_ts;
     const enum range_flight flight = flight_before(call);
     if (flight != RANGE_FLIGHT_NONE) {
         if (check_room(call))

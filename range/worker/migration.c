@@ -141,6 +141,7 @@ static void arrive(struct range_replica *replica, struct range_worker *to) {
 static void migrate(struct range_replica *replica, struct range_worker *to) {
     struct range_worker *from = replica->worker;
     uint64_t range_id = range_replica_id(replica);
+    range_permit_end(replica); /* Its readers look at this worker's locks and writes. */
     move_requests(replica, to);
     move_places(replica, to);
     range_locks_move(replica, to);

@@ -40,6 +40,7 @@ static void release(const struct range_work *work) {
 
 /* What of a ready work needs no disk. */
 static void pass_on(struct range_replica *replica, const struct raft_ready *ready) {
+    range_permit_review(replica);
     send_messages(replica, ready->messages, ready->message_count);
     for (uint32_t i = 0; i < ready->read_state_count; i++)
         range_read_indexed(replica, &ready->read_states[i]);
@@ -106,6 +107,7 @@ void range_ready_take(struct range_worker *worker) {
             if (replica->snapshots->receive && !range_snapshot_has_way(replica)) break;
             take_work(replica);
         }
+        range_permit_review(replica);
         range_replica_follow_quiet(replica);
         range_status_stale(replica);
         /* A snapshot may have ended the neighbour that came next, and taken it off this list. */

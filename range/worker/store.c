@@ -63,6 +63,10 @@ enum status range_store_open(const struct range_store_config *config, struct sto
         txn_cache_new_borrowing(config->counter_cache_bytes, config->counter_loan_bytes);
     store->cache_loan = range_cache_loan_new(engine);
     store->passes = range_passes_new(engine);
+    store->row_room = config->newest_rows_bytes > 0
+                          ? range_row_room_new(config->newest_rows_bytes, true)
+                          : range_row_room_new(range_cache_loan_rows_max(store->cache_loan), false);
+    store->permits = range_permits_new();
     store->disk = range_disk_pool_new(config);
     store->syncer = range_syncer_new();
     store->deadlines = range_deadlines_new();
@@ -113,6 +117,8 @@ void range_store_free(struct range_store *store) {
     range_orders_done(store->order_reports);
     range_background_done(store->background);
     range_passes_free(store->passes);
+    range_permits_free(store->permits);
+    range_row_room_free(store->row_room);
     storage_close(store->cached);
     txn_cache_free(store->counter_cache);
     ASSERT(pthread_mutex_destroy(&store->migrating) == 0);

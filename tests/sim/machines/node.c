@@ -162,6 +162,7 @@ void sim_node_open(struct sim_node *node) {
         .gather_apply_bytes = config->delay_min_us % 3 == 0 ? 0 : RANGE_GATHER_APPLY_BYTES,
         .counter_cache_bytes = config->delay_min_us % 5 < 2 ? 512 * config->workers : 0,
         .counter_loan_bytes = config->delay_min_us % 5 == 0 ? 1024 * config->workers : 0,
+        .newest_rows_bytes = UINT64_C(2048) << (2 * (config->delay_min_us % 4)),
         .quiesce_ticks = config->quiesce_ticks,
         .lease_drift_ppm = SIM_LEASE_DRIFT_PPM,
         .lease_reads = config->lease_reads,

@@ -208,10 +208,14 @@ void sim_rules_placed(struct sim *sim, const struct range_descriptor *from,
 void sim_rules_order_get(struct sim *sim, const struct sim_node *node,
                          const struct range_replica *replica, const struct call_rules *call,
                          const struct range_reply *reply);
+/* Whether the key has had a value at or after that timestamp, as far as the node's engine tells. */
+bool sim_rules_had_value(const struct sim_node *node, struct slice key, uint64_t ts);
 void sim_rules_order_snapshot(struct sim *sim, const struct sim_node *node,
                               const struct call_rules *call, const struct range_reply *reply);
 
 /* rules_cache.c */
+/* Checks every entry of the leader's table that could answer the request. */
+void sim_rules_table_hits(const struct sim_node *node, const struct range_request *request);
 void sim_rules_dead_spans(const struct sim_node *node, const struct range_worker *worker);
 
 /* rules_locks.c */

@@ -1,8 +1,9 @@
 /* Whatever a round takes from the cache of newest versions, from its pins or from the read of an
  * account is what the engine holds at that moment. So is a guard's verdict that memory has given,
- * and what a worker remembers of deleted keys. */
+ * what a worker remembers of deleted keys, and what a leader's table would tell a read. */
 #include <inttypes.h>
 
+#include "range/read/permit.h"
 #include "tests/memory_engine/memory_engine.h"
 #include "tests/sim/rules/rules.h"
 #include "txn/intervals/dead_spans.h"
@@ -11,6 +12,7 @@
 
 #define RULE "a cache hit is what the engine holds"
 #define UNCHANGED_RULE "what memory calls unchanged has no newer version"
+#define TABLE_RULE "a leader's table is what its engine holds"
 #define DEAD_RULE "a dead span hides no write"
 
 /* Of the first row in [start, end). 0: there is none. */
@@ -144,4 +146,81 @@ void sim_rules_dead_spans(const struct sim_node *node, const struct range_worker
         if (replica->life == RANGE_ACTIVE && !replica->apply.held)
             check_dead_spans(node, replica, dead);
     }
+}
+
+/* ---- the leaders' tables ---- */
+
+/* Whether no key of [start, end) has had a value since `ts`. */
+static bool is_empty_since(const struct sim_node *node, struct slice start, struct slice end,
+                           uint64_t ts) {
+    struct buf from = buf_from_slice(start);
+    struct buf row = {0};
+    bool is_empty = true;
+    while (is_empty && slice_compare(slice_from_buf(&from), end) < 0) {
+        const uint64_t commit_ts = peek(node, slice_from_buf(&from), end, &from, &row);
+        if (commit_ts == 0) break;
+        /* Deletions of what is absent may follow each other, so any older version will do. */
+        is_empty = mvcc_row_is_deletion(slice_from_buf(&row)) &&
+                   (commit_ts <= ts || !sim_rules_had_value(node, slice_from_buf(&from), ts));
+        buf_append_byte(&from, 0);
+    }
+    buf_done(&from);
+    buf_done(&row);
+    return is_empty;
+}
+
+static bool holds_value(const struct sim_node *node, const struct range_table_entry *entry,
+                        struct slice behind) {
+    struct buf found = {0};
+    struct buf row = {0};
+    struct mvcc_version version = {0};
+    const uint64_t commit_ts = peek(node, range_table_key(entry), behind, &found, &row);
+    if (commit_ts > 0) ASSERT(mvcc_decode_row(slice_from_buf(&row), &version) == STATUS_OK);
+    const struct mvcc_meta meta = mvcc_meta_resolve(version.meta, commit_ts);
+    const bool is_same =
+        commit_ts == entry->ts && version.kind == MVCC_PUT &&
+        slice_equal(version.value, slice_make(entry->bytes + entry->key_len, entry->value_len)) &&
+        memcmp(&meta, &entry->meta, sizeof(meta)) == 0;
+    buf_done(&found);
+    buf_done(&row);
+    return is_same;
+}
+
+static void check_entry(const struct sim_node *node, const struct range_table_entry *entry) {
+    const struct slice key = range_table_key(entry);
+    const struct range_table_entry *next = range_table_entry_of(tree_next(&entry->node));
+    struct buf behind = buf_from_slice(key);
+    buf_append_byte(&behind, 0);
+    const char *wrong = NULL;
+    if (entry->kind == RANGE_TABLE_VALUE && !holds_value(node, entry, slice_from_buf(&behind)))
+        wrong = "row";
+    else if (entry->kind == RANGE_TABLE_ABSENT &&
+             !is_empty_since(node, key, slice_from_buf(&behind), entry->ts))
+        wrong = "absent key";
+    else if (entry->gap_ts > 0 && (!next || !is_empty_since(node, slice_from_buf(&behind),
+                                                            range_table_key(next), entry->gap_ts)))
+        wrong = "gap";
+    buf_done(&behind);
+    if (wrong)
+        sim_broken(node->host.sim, TABLE_RULE, "node %u has a stale %s, at version %" PRIu64,
+                   node->host.number, wrong, entry->ts);
+}
+
+void sim_rules_table_hits(const struct sim_node *node, const struct range_request *request) {
+    const struct range_replica *replica = sim_replica_on(node, request->range_id);
+    const struct range_permit *permit = replica ? replica->reads->permit : NULL;
+    /* A held replica may have the rows of an import that it has yet to apply. */
+    if (!permit || replica->apply.held) return;
+    const struct range_table *table = &permit->table;
+    for (uint32_t i = 0; request->kind == RANGE_GET && i < request->key_count; i++) {
+        const struct range_table_entry *floor = range_table_floor(table, request->keys[i]);
+        if (floor) check_entry(node, floor);
+    }
+    if (request->kind != RANGE_SCAN) return;
+    const struct range_table_entry *entry = range_table_floor(table, request->start);
+    if (!entry) entry = range_table_entry_of(tree_first(&table->entries));
+    for (; entry &&
+           (request->end.len == 0 || slice_compare(range_table_key(entry), request->end) < 0);
+         entry = range_table_entry_of(tree_next(&entry->node)))
+        check_entry(node, entry);
 }

@@ -4,7 +4,8 @@
  * (rules_wire.c). A snapshot takes place at its own, which is no lower than those. A get of the
  * newest state has none, so it takes place at the greater of two: the newest timestamp granted
  * before it came, and the newest version that it shows. That order agrees with real time. It
- * explains the get unless one of its keys has a further version up to there.
+ * explains the get unless one of its keys has a further version up to there. A part of a batch
+ * must also hold for all the timestamps that its reply names.
  *
  * Such a version may still be on its way when the get is answered. So each get is judged some
  * hundred gets later, or at the end. */
@@ -18,7 +19,8 @@
 #define RULE "all answers have one order"
 
 /* Of the key's newest version up to `at`, also if that is a deletion. 0: the node has none. */
-static uint64_t version_at(const struct sim_node *node, struct slice key, uint64_t at) {
+static uint64_t peek_at(const struct sim_node *node, struct slice key, uint64_t at,
+                        bool *ret_has_value) {
     struct buf begin = {0};
     struct buf end = {0};
     struct buf found = {0};
@@ -28,12 +30,33 @@ static uint64_t version_at(const struct sim_node *node, struct slice key, uint64
     mvcc_encode_version_key(&end, key, 0);
     const struct storage_span span = {STORAGE_DATA, slice_from_buf(&begin), slice_from_buf(&end)};
     if (memory_engine_peek_first(node->host.engine, &span, &found, &row))
-        ASSERT(mvcc_decode_version_key(slice_from_buf(&found), &row, &version) == STATUS_OK);
+        version = mvcc_version_of(slice_from_buf(&found));
+    *ret_has_value = version > 0 && !mvcc_row_is_deletion(slice_from_buf(&row));
     buf_done(&begin);
     buf_done(&end);
     buf_done(&found);
     buf_done(&row);
     return version;
+}
+
+static uint64_t version_at(const struct sim_node *node, struct slice key, uint64_t at) {
+    bool has_value = false;
+    return peek_at(node, key, at, &has_value);
+}
+
+static bool had_value_between(const struct sim_node *node, struct slice key, uint64_t first,
+                              uint64_t last) {
+    bool has_value = false;
+    for (uint64_t at = last; !has_value && at >= first;) {
+        const uint64_t version = peek_at(node, key, at, &has_value);
+        if (version == 0) break;
+        at = version - 1;
+    }
+    return has_value;
+}
+
+bool sim_rules_had_value(const struct sim_node *node, struct slice key, uint64_t ts) {
+    return had_value_between(node, key, ts, MVCC_TS_MAX);
 }
 
 static void judge(struct sim *sim, const struct shown_key *shown) {
@@ -49,7 +72,7 @@ static void judge(struct sim *sim, const struct shown_key *shown) {
 void sim_rules_order_get(struct sim *sim, const struct sim_node *node,
                          const struct range_replica *replica, const struct call_rules *call,
                          const struct range_reply *reply) {
-    uint64_t at = call->floor_ts;
+    uint64_t at = max_u64(call->floor_ts, reply->is_part ? reply->as_of : 0);
     for (uint32_t i = 0; i < reply->row_count; i++)
         at = max_u64(at, reply->rows[i].version);
     struct decoder keys = decoder_make(slice_from_buf(&call->keys));
@@ -57,6 +80,10 @@ void sim_rules_order_get(struct sim *sim, const struct sim_node *node,
         struct shown_key *shown = &sim->rules->shown[sim->rules->shown_total++ % SHOWN_KEPT];
         const struct slice key = decode_bytes(&keys);
         ASSERT(!keys.failed);
+        if (reply->is_part && reply->rows[i].version == 0 &&
+            had_value_between(node, key, reply->since_ts, reply->as_of))
+            sim_broken(sim, RULE, "node %u calls a key absent since %" PRIu64 ", too early",
+                       node->host.number, reply->since_ts);
         judge(sim, shown);
         buf_assign(&shown->key, key);
         shown->node = node;

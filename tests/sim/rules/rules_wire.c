@@ -324,6 +324,7 @@ void sim_rules_requests(struct sim *sim, const struct sim_node *node, const stru
         sim->life.group_prewrites += members > 1;
         sim->life.large_prewrites += members > TXN_PART_MEMBERS_MAX;
         sim->life.early_steps += request.kind == RANGE_WRITE && is_early(request.command, &arena);
+        sim_rules_table_hits(node, &request);
         struct call_rules *slot = call_slot(sim, node, router, call_id);
         *slot = (struct call_rules){
             .call_id = call_id,
@@ -343,6 +344,14 @@ void sim_rules_requests(struct sim *sim, const struct sim_node *node, const stru
     arena_done(&arena);
 }
 
+/* A get under a permit may pass committed writes of other keys. rules_order.c judges its own. */
+static uint64_t known_index(const struct range_replica *replica, const struct call_rules *call) {
+    struct raft_view view;
+    if (call->keys.len == 0 || !replica->reads->permit) return replica->applied.applied.index;
+    raft_view(replica->raft, &view);
+    return view.commit;
+}
+
 static void check_read(struct sim *sim, const struct sim_node *node, const struct call_rules *call,
                        const struct range_reply *reply) {
     const struct range_replica *replica = sim_replica_on(node, call->range_id);
@@ -350,9 +359,9 @@ static void check_read(struct sim *sim, const struct sim_node *node, const struc
     if (call->keys.len > 0) sim_rules_order_get(sim, node, replica, call, reply);
     if (call->makes_snapshot && range_store_role(node->store) != CLUSTER_STANDBY)
         sim_rules_order_snapshot(sim, node, call, reply);
-    if (reply->dated)
+    if (reply->dated && !reply->is_part)
         check_dated(sim, node, replica, call, reply);
-    else if (replica->applied.applied.index < call->floor)
+    else if (known_index(replica, call) < call->floor)
         sim_broken(sim, "a read shows everything that was applied before it came",
                    "node %u served range %" PRIu64 " at index %" PRIu64 ", %" PRIu64
                    " was applied before",
