@@ -63,6 +63,7 @@ router_sources = files(
   'core/dispatch.c',
   'core/export_import.c',
   'core/get.c',
+  'core/get_parts.c',
   'core/leader.c',
   'core/map.c',
   'core/modes/nearby.c',

@@ -131,6 +131,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
         request.key_count = part->last - part->first;
         request.keys = keys_in_order(part);
         request.claim = call->claim;
+        request.is_part = call->parting.state == ROUTER_PARTS_NEWEST;
         request.record_id = call->record_id;
     }
     request.reserved = !call->narrowed && reaches_reserved_rows(&request);

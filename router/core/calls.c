@@ -86,14 +86,22 @@ void router_part_free(struct router_part *part) {
     list_push_front(&router->spare_parts, &part->link);
 }
 
+static void free_parts(struct router_call *call) {
+    LIST_FOR_EACH_SAFE (link, &call->parts)
+        router_part_free(CONTAINER_OF(link, struct router_part, in_call));
+}
+
+struct router_part *router_call_renew_part(struct router_call *call) {
+    free_parts(call);
+    return router_part_new(call);
+}
+
 void router_call_finish(struct router_call *call, const struct router_reply *reply) {
     struct router *router = call->router;
     router_stages_done(call, reply->code);
     router_admit_end(call, reply);
     router_ahead_end(call);
-    LIST_FOR_EACH_SAFE (link, &call->parts) {
-        router_part_free(CONTAINER_OF(link, struct router_part, in_call));
-    }
+    free_parts(call);
     router_timer_clear(router, &call->deadline);
     list_remove(&call->in_router);
     router_place_leave(call);

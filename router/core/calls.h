@@ -36,7 +36,9 @@ static inline bool router_part_bypasses_leader(const struct router_part *part) {
 
 /* Its answer says as of when it is. */
 static inline bool router_part_dated(const struct router_part *part) {
-    return part->call->read_mode == RANGE_READ_STALE || part->call->read_mode == RANGE_READ_AT;
+    const struct router_call *call = part->call;
+    return call->read_mode == RANGE_READ_STALE || call->read_mode == RANGE_READ_AT ||
+           call->parting.state == ROUTER_PARTS_NEWEST;
 }
 
 /* It changes something and has no time for an answer: refused while that is certain. */
@@ -74,6 +76,8 @@ struct router_call *router_call_new(struct router *router);
 /* A read of which nothing is answered yet spans ranges: it becomes a snapshot, by default.
  * False: it stays what it is. */
 bool router_call_make_snapshot(struct router_call *call);
+/* Replaces all its parts by a new one, which is not ready yet. */
+struct router_part *router_call_renew_part(struct router_call *call);
 struct router_part *router_part_new(struct router_call *call);
 void router_part_free(struct router_part *part);
 /* The call ends with that code, or as UNKNOWN. */

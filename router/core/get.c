@@ -55,6 +55,26 @@ static void keep_claim(struct router_call *call, const struct range_claim *claim
     call->at = 0;
 }
 
+static bool is_sorted(const struct router_call *call) {
+    for (uint32_t i = 1; i < call->key_count; i++)
+        if (slice_compare(call->keys[i - 1], call->keys[i]) > 0) return false;
+    return true;
+}
+
+/* Its only part gets all keys. */
+static void want_all(struct router_call *call) {
+    const uint32_t count = call->wanted = call->key_count;
+    call->answered = 0;
+    call->row_bytes = 0;
+    call->parting.state = ROUTER_PARTS_NONE;
+    for (uint32_t i = 0; i < count; i++) {
+        call->order[i] = i;
+        call->rows[i] = (struct range_row){0};
+    }
+    if (!is_sorted(call)) qsort_r(call->order, count, sizeof(uint32_t), compare_keys, call->keys);
+    router_call_part(call)->last = count;
+}
+
 bool router_get_begin(struct router_call *call, const struct router_request *request) {
     if (!check_keys(call, request)) return false;
     uint32_t count = request->key_count;
@@ -72,20 +92,14 @@ bool router_get_begin(struct router_call *call, const struct router_request *req
     call->rows = ARENA_NEW_ARRAY(&call->arena, struct range_row, count);
     for (uint32_t i = 0; i < count; i++)
         call->keys[i] = arena_copy(&call->arena, request->keys[i]);
-    router_get_start_over(call);
+    want_all(call);
     return true;
 }
 
-void router_get_start_over(struct router_call *call) {
-    const uint32_t count = call->wanted = call->key_count;
-    call->answered = 0;
-    call->row_bytes = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        call->order[i] = i;
-        call->rows[i] = (struct range_row){0};
-    }
-    if (count > 1) qsort_r(call->order, count, sizeof(uint32_t), compare_keys, call->keys);
-    router_call_part(call)->last = count;
+struct router_part *router_get_start_over(struct router_call *call) {
+    struct router_part *whole = router_call_renew_part(call);
+    want_all(call);
+    return whole;
 }
 
 bool router_get_trim(struct router_part *part) {
@@ -115,7 +129,7 @@ void router_get_fit(struct router_part *part, const struct route *route) {
     ASSERT_CMP(end, >, part->first);
     if (acquires(call->claim)) call->wanted = part->last = end;
     if (end == part->last) return;
-    if (part->last - part->first == call->key_count)
+    if (part->last - part->first == call->key_count && !router_get_parts_begin(call))
         (void)router_call_make_snapshot(call); /* its mode tells */
     if (call->read_mode == RANGE_READ_AT && call->at == RANGE_AT_NOW) {
         call->held = part->last = end;
@@ -203,20 +217,41 @@ static bool is_complete(const struct router_call *call, const struct range_reply
     return reply->row_count == call->key_count && bytes <= ROUTER_REPLY_BYTES_MAX;
 }
 
+/* What comes in pieces needs a timestamp that the client may go on with. */
+static void start_as_snapshot(struct router_call *call) {
+    call->read_mode = RANGE_READ_AT;
+    call->at = RANGE_AT_NOW;
+    call->stale_seen = false;
+    router_part_ready(router_get_start_over(call));
+}
+
+static void answer(struct router_call *call) {
+    const bool has_moment = call->parting.state == ROUTER_PARTS_NONE;
+    router_call_finish(call, &(struct router_reply){.code = ROUTER_OK,
+                                                    .row_count = call->wanted,
+                                                    .rows = call->rows,
+                                                    .as_of = has_moment ? call->as_of : 0});
+}
+
 enum status router_get_reply(struct router_part *part, const struct range_reply *reply) {
     struct router_call *call = part->call;
     uint32_t count = reply->row_count;
     if (count == 0 || count > part->last - part->first) return STATUS_CORRUPTION;
-    if (!is_complete(call, reply) && router_call_make_snapshot(call)) {
+    if (reply->is_part != (call->parting.state == ROUTER_PARTS_NEWEST)) return STATUS_CORRUPTION;
+    const bool is_parted = call->parting.state != ROUTER_PARTS_NONE;
+    if (!is_parted && !is_complete(call, reply) && router_call_make_snapshot(call)) {
         router_part_ready(part); /* what comes in pieces needs a timestamp */
         return STATUS_OK;
     }
     take_rows(call, part, reply);
+    router_get_parts_note(part, reply);
+    if (call->row_bytes > ROUTER_REPLY_BYTES_MAX && is_parted) {
+        start_as_snapshot(call);
+        return STATUS_OK;
+    }
     if (call->row_bytes > ROUTER_REPLY_BYTES_MAX) want_fewer(call);
-    if (call->answered == call->wanted) {
-        struct router_reply done = {
-            .code = ROUTER_OK, .row_count = call->wanted, .rows = call->rows, .as_of = call->as_of};
-        router_call_finish(call, &done);
+    if (call->answered == call->wanted && router_get_parts_agree(call)) {
+        answer(call);
         return STATUS_OK;
     }
     keep_rows(call, part, count);
@@ -226,6 +261,7 @@ enum status router_get_reply(struct router_part *part, const struct range_reply 
     } else {
         router_part_free(part);
     }
+    if (call->answered == call->wanted) router_get_parts_catch_up(call);
     return STATUS_OK;
 }
 

@@ -9,7 +9,8 @@
 #include "router/core/routes.h"
 
 bool router_get_begin(struct router_call *call, const struct router_request *request);
-void router_get_start_over(struct router_call *call); /* for its only part, with all keys */
+/* Forgets all parts and rows. Returns a new part with all keys, which the caller makes ready. */
+struct router_part *router_get_start_over(struct router_call *call);
 /* Leaves out the keys of the part that are not wanted any more. False: that was all of them, and
  * the part is gone. */
 bool router_get_trim(struct router_part *part);
@@ -17,6 +18,14 @@ void router_get_fit(struct router_part *part, const struct route *route);
 /* The timestamp of the call is known: the parts that waited for it are made. */
 void router_get_release(struct router_call *call);
 enum status router_get_reply(struct router_part *part, const struct range_reply *reply) MUST_CHECK;
+
+/* The get turns out to need several ranges. False: it needs a snapshot for that, or none. */
+bool router_get_parts_begin(struct router_call *call);
+void router_get_parts_note(const struct router_part *part, const struct range_reply *reply);
+/* Of a get that has all its rows: whether they are of one moment. If not, the second asks for those
+ * that may not be, once the get has no part left. */
+bool router_get_parts_agree(const struct router_call *call);
+void router_get_parts_catch_up(struct router_call *call);
 
 bool router_scan_begin(struct router_call *call, const struct router_request *request);
 /* Cuts a span to what lies in the range. The new bounds borrow from the route. */

@@ -242,6 +242,13 @@ struct router_admittance {
     uint32_t permit_count, permit_cap;
 };
 
+/* Of a get whose ranges are read without a common timestamp (get_parts.c). */
+struct router_parting {
+    enum { ROUTER_PARTS_NONE, ROUTER_PARTS_NEWEST, ROUTER_PARTS_CATCHING_UP } state;
+    uint64_t since_ts;  /* no row that is answered has changed later */
+    uint64_t *until_ts; /* by position in `order`: that row has not changed up to here */
+};
+
 struct router_call {
     struct router *router;
     struct list_node in_router;
@@ -286,6 +293,7 @@ struct router_call {
     uint32_t *order;           /* indexes of keys in key order */
     uint32_t held; /* at RANGE_AT_NOW: from this position of `order` on, keys wait for the first
                       part's timestamp; 0: none do */
+    struct router_parting parting;
     /* ---- GET, SCAN ---- */
     struct range_row *rows;
     uint32_t row_count, row_cap; /* SCAN */

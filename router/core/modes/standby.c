@@ -19,10 +19,8 @@ void router_standby_adapt(struct router_call *call) {
 }
 
 static void start_over(struct router_call *call) {
-    LIST_FOR_EACH_SAFE (link, &call->parts)
-        router_part_free(CONTAINER_OF(link, struct router_part, in_call));
-    struct router_part *whole = router_part_new(call);
-    if (call->op == ROUTER_GET) router_get_start_over(call);
+    struct router_part *whole =
+        call->op == ROUTER_GET ? router_get_start_over(call) : router_call_renew_part(call);
     router_standby_adapt(call);
     router_part_ready(whole);
 }
