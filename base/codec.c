@@ -8,8 +8,6 @@
 #define XXH_FORCE_MEMORY_ACCESS 1 /* gcc does not always inline its fortified memcpy */
 #include <xxhash.h>
 
-#define VARINT_BYTES_MAX 10u
-
 static void append_little_endian(struct buf *out, uint64_t value, size_t bytes) {
     buf_reserve(out, bytes);
     value = htole64(value);
@@ -30,7 +28,7 @@ void encode_u64_be(struct buf *out, uint64_t value) {
 }
 
 void encode_long_varint(struct buf *out, uint64_t value) {
-    buf_reserve(out, VARINT_BYTES_MAX);
+    buf_reserve(out, CODEC_VARINT_BYTES_MAX);
     uint8_t *at = out->data + out->len;
     while (value >= 0x80) {
         *at++ = (uint8_t)(value | 0x80);
@@ -93,11 +91,11 @@ uint64_t decode_u64_be(struct decoder *decoder) {
 uint64_t decode_long_varint(struct decoder *decoder) {
     size_t left = decoder_left(decoder);
     uint64_t value = 0;
-    for (size_t i = 0; i < VARINT_BYTES_MAX && i < left; i++) {
+    for (size_t i = 0; i < CODEC_VARINT_BYTES_MAX && i < left; i++) {
         uint8_t byte = decoder->at[i];
         value |= (uint64_t)(byte & 0x7f) << (7 * i);
         if (byte >= 0x80) continue;
-        bool overflows = i == VARINT_BYTES_MAX - 1 && byte > 1;
+        bool overflows = i == CODEC_VARINT_BYTES_MAX - 1 && byte > 1;
         bool padded = byte == 0 && i > 0;
         if (overflows || padded) break;
         decoder->at += i + 1;

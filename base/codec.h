@@ -17,6 +17,7 @@ static inline void encode_u8(struct buf *out, uint8_t value) {
 void encode_u32(struct buf *out, uint32_t value);
 void encode_u64(struct buf *out, uint64_t value);
 void encode_u64_be(struct buf *out, uint64_t value);
+#define CODEC_VARINT_BYTES_MAX 10U                        /* the room that encoding one asks for */
 void encode_long_varint(struct buf *out, uint64_t value); /* encode_varint, of any length */
 static inline void encode_varint(struct buf *out, uint64_t value) {
     if (value < 0x80)

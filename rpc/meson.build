@@ -63,6 +63,7 @@ rpc_sources = grpc_compat_sources + files(
   'kv/kv_client.c',
   'kv/kv_client_messages.c',
   'kv/kv_messages.c',
+  'kv/packed_rows.c',
   'kv/kv_request_ids.c',
   'kv/kv_service.c',
   'kv/leaders.c',

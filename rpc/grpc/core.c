@@ -5,6 +5,7 @@
 #include <grpc/support/time.h>
 
 #include "base/assert.h"
+#include "base/memory.h"
 
 /* Only a core with rpc/patches/ has these two. */
 grpc_call_error grpc_call_defer_batch(grpc_call *call, const grpc_op *ops, size_t count, void *tag)
@@ -64,6 +65,22 @@ grpc_slice rpc_slice_join(const struct slice *parts, size_t count, size_t len) {
     }
     ASSERT_CMP(at - GRPC_SLICE_START_PTR(joined), ==, len);
     return joined;
+}
+
+/* A slice is charged by its length, so it must not keep much more. */
+#define TAKEN_BYTES_MIN (16U << 10)
+#define TAKEN_SLACK_SHARE 4U
+
+grpc_slice rpc_slice_take(struct buf *bytes) {
+    const struct slice view = slice_from_buf(bytes);
+    if (view.len < TAKEN_BYTES_MIN || bytes->cap - view.len > view.len / TAKEN_SLACK_SHARE) {
+        const grpc_slice copy = rpc_slice_join(&view, 1, view.len);
+        buf_clear(bytes);
+        return copy;
+    }
+    const grpc_slice taken = grpc_slice_new(bytes->data, view.len, memory_free);
+    *bytes = (struct buf){0};
+    return taken;
 }
 
 /* Beyond this a deadline means none; it keeps the sums far from the end of 64 bits. */

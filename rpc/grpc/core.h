@@ -48,6 +48,8 @@ static inline struct slice rpc_slice_view(const grpc_slice *slice) {
 
 /* The parts joined in a slice of the core's. */
 grpc_slice rpc_slice_join(const struct slice *parts, size_t count, size_t len);
+/* The bytes of a buffer, which is left empty. A large one is handed over, unless it is loose. */
+grpc_slice rpc_slice_take(struct buf *bytes);
 struct ProtobufCMessage;
 grpc_slice rpc_slice_pack(const struct ProtobufCMessage *message); /* message.c */
 

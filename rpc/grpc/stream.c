@@ -226,6 +226,10 @@ enum status rpc_stream_send(struct rpc_stream *stream, struct slice message) {
     return rpc_stream_send_parts(stream, &message, 1);
 }
 
+enum status rpc_stream_send_take(struct rpc_stream *stream, struct buf *message) {
+    return rpc_stream_send_slice(stream, rpc_slice_take(message));
+}
+
 size_t rpc_stream_queued_bytes(struct rpc_stream *stream) {
     mutex_lock(&stream->lock);
     size_t bytes = stream->queued_bytes;

@@ -66,6 +66,8 @@ struct rpc_stream_options {
 enum status rpc_stream_send_parts(struct rpc_stream *stream, const struct slice *parts,
                                   size_t part_count) MUST_CHECK;
 enum status rpc_stream_send(struct rpc_stream *stream, struct slice message) MUST_CHECK;
+/* Leaves the buffer empty in any case, perhaps without its memory. */
+enum status rpc_stream_send_take(struct rpc_stream *stream, struct buf *message) MUST_CHECK;
 /* What waits or is under way, with RPC_STREAM_MESSAGE_OVERHEAD_BYTES for each message. Any thread.
  */
 size_t rpc_stream_queued_bytes(struct rpc_stream *stream);

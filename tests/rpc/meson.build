@@ -26,7 +26,7 @@ test_rpc_placement = executable('test_rpc_placement', ['harness/certified.c', 'h
   include_directories: rpc_proto_inc, implicit_include_directories: false,
   dependencies: [criterion_dep, unpaused_clock_dep, rpc_dep])
 # The public service and its client, over a real router in a make-believe cluster.
-test_rpc_kv = executable('test_rpc_kv', ['harness/certified.c', 'kv/claim_messages_test.c', 'kv/hint_map_test.c', 'kv/intake_test.c', 'kv/kv_test.c', 'kv/raw_messages_test.c', 'kv/reasons_test.c', 'kv/served.c', 'grpc/message_test.c', 'harness/slow_port.c', '../range/harness/router_fake.c', rpc_proto_headers],
+test_rpc_kv = executable('test_rpc_kv', ['harness/certified.c', 'kv/claim_messages_test.c', 'kv/hint_map_test.c', 'kv/intake_test.c', 'kv/kv_test.c', 'kv/packed_rows_test.c', 'kv/raw_messages_test.c', 'kv/reasons_test.c', 'kv/served.c', 'grpc/message_test.c', 'harness/slow_port.c', '../range/harness/router_fake.c', rpc_proto_headers],
   include_directories: rpc_proto_inc, implicit_include_directories: false,
   dependencies: [criterion_dep, unpaused_clock_dep, rpc_dep])
 # Certificates and their authority, without a network.

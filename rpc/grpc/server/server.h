@@ -167,7 +167,8 @@ void rpc_call_audit(const struct rpc_call *call, const struct audit_event *event
 void rpc_stream_audit(const struct rpc_stream *stream, const struct audit_event *event);
 
 /* ---- answering a unary call: each consumes the call ---- */
-void rpc_call_reply(struct rpc_call *call, struct slice response); /* copies */
+void rpc_call_reply(struct rpc_call *call, struct slice response);     /* copies */
+void rpc_call_reply_take(struct rpc_call *call, struct buf *response); /* and frees it */
 void rpc_call_fail(struct rpc_call *call, enum rpc_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Likewise, with a reason and a pause for the trailers (rpc/grpc/trailers.h). */

@@ -337,6 +337,11 @@ const void *rpc_call_unpack(struct rpc_call *call, struct arena *arena,
     return message;
 }
 
+void rpc_call_reply_take(struct rpc_call *call, struct buf *response) {
+    rpc_call_reply_slice(call, rpc_slice_take(response));
+    buf_done(response);
+}
+
 void rpc_call_reply(struct rpc_call *call, struct slice response) {
     rpc_call_reply_slice(call, rpc_slice_join(&response, 1, response.len));
 }
