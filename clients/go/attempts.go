@@ -16,7 +16,9 @@ const (
 	attemptTimeMax = 600 * time.Second
 	// A shorter retry would only replace the real error with a time-out.
 	attemptTimeMin = 50 * time.Millisecond
-	forever        = 100 * 365 * 24 * time.Hour
+	// With so much time left, it does not matter if a call notices its delay one tick late.
+	quickLeftMin = 50 * quickTime
+	forever      = 100 * 365 * 24 * time.Hour
 )
 
 // attempts has the time of one call, and knows whether one of its attempts may have written.
@@ -252,14 +254,40 @@ func beforeTheEnd(limit time.Duration) time.Duration {
 	return limit - lesser(limit/8, attemptTimeMin)
 }
 
-// piped makes a call through the pipe, with retries. The reply is nil after an error.
+// piped makes a call through the pipe, with retries. The reply is nil after an error. The first
+// attempt runs in the caller's goroutine, and joins a race only if it is slow or fails.
 func (a *attempts) piped(call *kv.PipeCall) (*kv.PipeReply, error) {
 	write := call.GetWrite()
 	steps := len(write.GetGuards()) + len(write.GetOperations()) + len(write.GetHoldEnds())
 	keys := len(call.GetBatchGet().GetKeys())
 	a.require(steps+keys <= partsMax, "the request has over 10,000 keys or steps; split it")
-	attempt := func(ctx context.Context, l *link, limit time.Duration) (*kv.PipeReply, *failure) {
-		reply, f := l.openPipe().call(ctx, call, beforeTheEnd(limit))
+	if a.err != nil || a.left() < quickLeftMin {
+		return race(a, pipedExchange(call, nil))
+	}
+	first := &runner[*kv.PipeReply]{}
+	first.enter(a)
+	if isClosed(first.link.ready) && first.link.failure == nil && a.obstacle() == nil {
+		begun, f := first.link.openPipe().begin(a.ctx, call, beforeTheEnd(a.limit()), true)
+		if f == nil {
+			if reply := begun.awaitQuickly(a.ctx); reply != nil {
+				first.link.users.Done()
+				a.client.pace.note(time.Since(first.began))
+				return reply, nil
+			}
+			first.exchange = pipedExchange(call, begun)
+		}
+	}
+	return raceFrom(a, first, pipedExchange(call, nil))
+}
+
+// pipedExchange makes an attempt of the call, or waits for one that has begun.
+func pipedExchange(call *kv.PipeCall, begun *pipedCall) exchange[*kv.PipeReply] {
+	return func(ctx context.Context, l *link, limit time.Duration) (reply *kv.PipeReply, f *failure) {
+		if begun != nil {
+			reply, f = begun.await(ctx, beforeTheEnd(limit))
+		} else {
+			reply, f = l.openPipe().call(ctx, call, beforeTheEnd(limit))
+		}
 		if f == nil && reply.Response == nil {
 			return nil, l.failed(codes.Internal, "the reply is empty")
 		}
@@ -268,7 +296,6 @@ func (a *attempts) piped(call *kv.PipeCall) (*kv.PipeReply, error) {
 		}
 		return reply, f
 	}
-	return race(a, attempt)
 }
 
 func (a *attempts) pipedWrite(write *kv.WriteRequest) (*kv.WriteResponse, error) {

@@ -5,7 +5,6 @@ package flotilla
 import (
 	"context"
 	"os"
-	"runtime"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -17,9 +16,6 @@ import (
 )
 
 const (
-	// The server ends the stream at a message with over 65,536 list elements. Each takes at least
-	// two bytes, so a batch of this size has room for one more call.
-	batchBytes  = 64 << 10
 	keyBytesMax = 4096
 	partsMax    = 10_000 // keys or steps of one call
 )
@@ -27,7 +23,7 @@ const (
 type pipe struct {
 	link      *link
 	ids       atomic.Uint64
-	calls     chan *kv.PipeCall         // unbuffered, so a caller knows what may be sent
+	wake      chan struct{}             // for the sender, from whoever has set isSending
 	owedSince atomic.Pointer[time.Time] // nil: the server owes no message
 	servedAt  atomic.Pointer[time.Time] // when the server of a route last showed that it serves
 	answered  chan struct{}             // closed once the headers have come, or never will
@@ -38,8 +34,14 @@ type pipe struct {
 	broken    chan struct{}
 	cause     *failure // set before broken is closed
 
-	mu      sync.Mutex
-	waiting map[uint64]chan *kv.PipeReply // by the id of a call
+	mu         sync.Mutex
+	stream     *stream               // nil until it is open
+	waiting    map[uint64]*pipedCall // by id
+	queue      []*pipedCall          // that are yet to be sent
+	unanswered int                   // calls that were sent
+	isSending  bool                  // one goroutine works through the queue
+	isCalm     bool                  // the last reply was the only one that the server owed
+	isTicking  bool                  // a tick is planned
 }
 
 // openPipe returns the link's pipe, or a new one if that has broken. A route keeps its first,
@@ -48,106 +50,12 @@ func (l *link) openPipe() *pipe {
 	l.pipeMu.Lock()
 	defer l.pipeMu.Unlock()
 	if l.pipe == nil || isClosed(l.pipe.broken) && l.route == nil {
-		l.pipe = &pipe{link: l, calls: make(chan *kv.PipeCall),
-			waiting:  map[uint64]chan *kv.PipeReply{},
+		l.pipe = &pipe{link: l, wake: make(chan struct{}, 1),
+			waiting:  map[uint64]*pipedCall{},
 			answered: make(chan struct{}), broken: make(chan struct{})}
 		go l.pipe.run()
 	}
 	return l.pipe
-}
-
-// call makes one attempt, and waits for its reply. The caller must not change the request
-// afterwards, since the pipe may read it even after the attempt has failed. Each heartbeat of a
-// transaction's call begins the timeout anew.
-func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
-	timeout time.Duration) (*kv.PipeReply, *failure) {
-	request = &kv.PipeCall{
-		Id:        p.ids.Add(1),
-		TimeoutUs: uint64(timeout.Microseconds()) + 1,
-		Request:   request.Request,
-	}
-	if f := unsendable(ctx, request); f != nil {
-		return nil, f
-	}
-	replies := make(chan *kv.PipeReply, 2) // a heartbeat and the reply
-	p.expect(request.Id, replies)
-	if request.GetUnary() == nil { // the server answers a unary call ahead of its deadline
-		timeout = withGrace(timeout)
-	}
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-
-	calls := p.calls
-	isSent := false
-	var f *failure
-	for f == nil {
-		select {
-		case calls <- request:
-			isSent = true
-			calls = nil // this case is never chosen again
-		case reply := <-replies:
-			if !reply.GetTransact().GetHeartbeat() {
-				return reply, failureIn(reply)
-			}
-			restart(timer, timeout)
-		case <-p.broken:
-			f = p.cause
-		case <-timer.C:
-			f = p.link.givenUp(ctx)
-		case <-ctx.Done():
-			f = p.link.givenUp(ctx)
-			p.retireIfSilent()
-		}
-	}
-	p.expect(request.Id, nil)
-	own := *f // all calls of the pipe share p.cause
-	// A server without this method has read no call. Any other end says nothing about them.
-	own.inDoubt = isSent && f.code != codes.Unimplemented
-	return nil, &own
-}
-
-// post sends a call whose reply nobody needs, and does not wait until the pipe has room for it.
-func (p *pipe) post(request *kv.PipeCall) {
-	request.Id = p.ids.Add(1)
-	select {
-	case p.calls <- request:
-	default:
-		go func() {
-			select {
-			case p.calls <- request:
-			case <-p.broken:
-			}
-		}()
-	}
-}
-
-// expect says where the replies to a call go. With nil, they are dropped.
-func (p *pipe) expect(id uint64, replies chan *kv.PipeReply) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if replies == nil {
-		delete(p.waiting, id)
-	} else {
-		p.waiting[id] = replies
-	}
-}
-
-// deliver hands out replies. It never blocks, since a heartbeat leaves room for the reply.
-func (p *pipe) deliver(replies []*kv.PipeReply) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, reply := range replies {
-		caller, isAwaited := p.waiting[reply.Id]
-		if !isAwaited {
-			continue
-		}
-		if !reply.GetTransact().GetHeartbeat() {
-			delete(p.waiting, reply.Id)
-			caller <- reply
-		} else if len(caller) == 0 {
-			caller <- reply
-		}
-	}
 }
 
 // isOpen tells whether the server's headers have come, and the pipe has not broken.
@@ -209,7 +117,7 @@ func (p *pipe) run() {
 	if len(p.link.cluster.addresses) == 1 && p.link.route == nil {
 		hints = "advertised" // no other could be followed
 	}
-	s, f := p.link.open(p.link.ctx, keyValue+"Pipe", bothWays,
+	s, f := p.link.open(p.link.ctx, keyValue+"Pipe", piping,
 		"flotilla-hints", hints, "flotilla-program", strconv.Itoa(os.Getpid()))
 	if f != nil {
 		p.cause = f
@@ -217,7 +125,10 @@ func (p *pipe) run() {
 		return
 	}
 	defer s.close()
-	go p.send(s)
+	p.mu.Lock()
+	p.stream = s
+	p.mu.Unlock()
+	go p.send()
 	p.methods = s.header("flotilla-methods")
 	p.transacts = s.header("flotilla-transactions")[0] == "1"
 	p.clusterID, p.node = s.number("flotilla-cluster"), s.number("flotilla-node")
@@ -255,36 +166,6 @@ func (p *pipe) noteRouting(message *kv.PipeResponse) {
 		now := time.Now()
 		p.servedAt.Store(&now)
 	}
-}
-
-func (p *pipe) send(s *stream) {
-	for {
-		select {
-		case first := <-p.calls:
-			now := time.Now()
-			p.owedSince.CompareAndSwap(nil, &now)
-			s.send(p.gather(first))
-		case <-p.broken:
-			return
-		}
-	}
-}
-
-// gather returns a batch of this call and of those that wait to be sent.
-func (p *pipe) gather(first *kv.PipeCall) *kv.PipeRequest {
-	runtime.Gosched() // callers that are ready to run join this batch
-	batch := &kv.PipeRequest{Calls: []*kv.PipeCall{first}}
-	size := proto.Size(first)
-	for size < batchBytes {
-		select {
-		case next := <-p.calls:
-			batch.Calls = append(batch.Calls, next)
-			size += proto.Size(next)
-		default:
-			return batch
-		}
-	}
-	return batch
 }
 
 // failureIn returns the failure in a reply, or nil if the call has succeeded. A reply's code comes

@@ -39,11 +39,23 @@ type exchange[Answer any] func(context.Context, *link, time.Duration) (Answer, *
 
 // A runner is an exchange in a goroutine of its own.
 type runner[Answer any] struct {
-	cluster *cluster
-	link    *link
-	began   time.Time
-	answer  Answer
-	failure *failure
+	cluster  *cluster
+	link     *link
+	began    time.Time
+	exchange exchange[Answer] // not nil: it has sent its request before the race, and goes on so
+	answer   Answer
+	failure  *failure
+}
+
+// enter chooses the runner's link, and makes it a user of that.
+func (each *runner[Answer]) enter(a *attempts) {
+	each.cluster, each.began = a.client.cluster.Load(), time.Now()
+	if a.leaderOf != nil {
+		each.link = each.cluster.leaders.enter(*a.leaderOf)
+	}
+	if each.link == nil {
+		each.link = each.cluster.enter()
+	}
 }
 
 // racing is the state of one race. Only the goroutine of its caller changes it.
@@ -62,10 +74,17 @@ type racing[Answer any] struct {
 // race makes attempts until one succeeds, one fails for good, or the time is up. All of them have
 // ended when it returns.
 func race[Answer any](a *attempts, attempt exchange[Answer]) (Answer, error) {
-	var none Answer
 	if a.err != nil {
+		var none Answer
 		return none, a.err
 	}
+	return raceFrom(a, nil, attempt)
+}
+
+// raceFrom is like race, but its first attempt is this runner, unless that is nil.
+func raceFrom[Answer any](a *attempts, first *runner[Answer],
+	attempt exchange[Answer]) (Answer, error) {
+	var none Answer
 	inner, cancel := context.WithCancel(a.ctx)
 	r := &racing[Answer]{
 		attempts: a,
@@ -73,6 +92,7 @@ func race[Answer any](a *attempts, attempt exchange[Answer]) (Answer, error) {
 		inner:    inner,
 		ended:    make(chan *runner[Answer]),
 	}
+	r.start(first)
 	winner := r.run()
 	r.cancelNext()
 	cancel()
@@ -103,10 +123,9 @@ func (r *racing[Answer]) awaitRunners(winner *runner[Answer]) *runner[Answer] {
 	return winner
 }
 
-// run begins attempts as they fall due, and returns the first that succeeds, or nil if none does.
+// run begins further attempts as they fall due, and returns the first that succeeds, or nil if none does.
 // Others may still be running then.
 func (r *racing[Answer]) run() *runner[Answer] {
-	r.begin()
 	for r.running > 0 || r.next != nil {
 		var due <-chan time.Time
 		if r.next != nil {
@@ -156,23 +175,25 @@ func (r *racing[Answer]) run() *runner[Answer] {
 	return nil
 }
 
-// begin starts an attempt, and plans the next one for the moment at which this one is overdue.
-func (r *racing[Answer]) begin() {
+func (r *racing[Answer]) begin() { r.start(nil) }
+
+// start runs an attempt, and plans the next one for the moment at which this one is overdue. A nil
+// runner stands for a new one.
+func (r *racing[Answer]) start(each *runner[Answer]) {
 	r.newest = nil
 	r.cancelNext()
-	if f := r.obstacle(); f != nil {
+	if f := r.obstacle(); f != nil && (each == nil || each.exchange == nil) {
+		if each != nil {
+			each.link.users.Done()
+		}
 		r.note(f)
 		return
 	}
-	cluster := r.client.cluster.Load()
+	if each == nil {
+		each = &runner[Answer]{}
+		each.enter(r.attempts)
+	}
 	share, limit := r.share(), r.limit()
-	each := &runner[Answer]{cluster: cluster, began: time.Now()}
-	if r.leaderOf != nil {
-		each.link = cluster.leaders.enter(*r.leaderOf)
-	}
-	if each.link == nil {
-		each.link = cluster.enter()
-	}
 	r.newest = each
 	r.running++
 	if isClosed(each.link.ready) {
@@ -191,8 +212,11 @@ func (r *racing[Answer]) begin() {
 	go func() {
 		end := time.Now().Add(limit)
 		each.failure = each.link.use(r.inner, toConnect, func(l *link) (f *failure) {
-			began := time.Now()
-			each.answer, f = r.exchange(r.inner, l, greater(end.Sub(began), time.Millisecond))
+			began, exchange := time.Now(), r.exchange
+			if each.exchange != nil {
+				began, exchange = each.began, each.exchange
+			}
+			each.answer, f = exchange(r.inner, l, greater(time.Until(end), time.Millisecond))
 			if f == nil && wait == 0 {
 				r.client.pace.note(time.Since(began))
 			}

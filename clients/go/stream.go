@@ -31,6 +31,7 @@ const (
 
 var (
 	bothWays = &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
+	piping   = &grpc.StreamDesc{ClientStreams: true, ServerStreams: true} // with pipeCodec
 	// grpc-go turns an HTTP status into a code of gRPC, and only its text tells the two apart.
 	httpStatus = regexp.MustCompile(`HTTP status code(?: received from server:)? (\d+)`)
 	finalKinds = map[codes.Code]error{codes.InvalidArgument: ErrInvalid,
@@ -72,6 +73,8 @@ func (f *failure) isBusy() bool { return f.pause != 0 || f.code == codes.Resourc
 
 var closed = &failure{kind: ErrInvalid, text: "the client is closed"}
 
+var tooLarge = &failure{kind: ErrInvalid, text: "the request has more than 10 MiB; split it"}
+
 func cancelled(ctx context.Context) *failure {
 	return &failure{code: codes.Canceled, text: ctx.Err().Error(), cause: ctx.Err()}
 }
@@ -103,7 +106,7 @@ func unsendable(ctx context.Context, request proto.Message) *failure {
 		return cancelled(ctx)
 	}
 	if proto.Size(request) > messageBytesMax {
-		return &failure{kind: ErrInvalid, text: "the request has more than 10 MiB; split it"}
+		return tooLarge
 	}
 	return nil
 }
@@ -144,7 +147,11 @@ func (l *link) open(ctx context.Context, method string, kind *grpc.StreamDesc,
 	if !isClosed(l.ready) { // a link that is still connecting may take longer
 		tooSlow.Stop()
 	}
-	opened, err := l.conn.NewStream(inner, kind, method)
+	var options []grpc.CallOption
+	if kind == piping {
+		options = append(options, grpc.ForceCodec(pipeCodec{}))
+	}
+	opened, err := l.conn.NewStream(inner, kind, method, options...)
 	tooSlow.Stop()
 	if err == nil && inner.Err() == nil {
 		return &stream{link: l, grpc: opened, close: cancel}, nil
@@ -207,6 +214,12 @@ func (s *stream) number(key string) uint64 {
 func (s *stream) send(request proto.Message) {
 	s.sentBytes.Add(int64(proto.Size(request)))
 	_ = s.grpc.SendMsg(request)
+}
+
+// sendPacked is like send, for a pipe.
+func (s *stream) sendPacked(message []byte) {
+	s.sentBytes.Add(int64(len(message)))
+	_ = s.grpc.SendMsg(message)
 }
 
 // receive reads the next message. After a failure, the answer is empty.
