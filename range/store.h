@@ -45,7 +45,18 @@ struct range_session {
     /* Whether so many replies wait to be taken that large ones are withheld. Called on any
      * thread. NULL: never. */
     bool (*is_behind)(struct range_session *session);
+    /* As `send`, but it may take the buffer's memory. NULL: it would copy in any case. */
+    void (*send_take)(struct range_session *session, struct buf *frame);
 };
+
+/* Leaves the buffer empty. */
+static inline void range_session_send_take(struct range_session *session, struct buf *frame) {
+    if (session->send_take)
+        session->send_take(session, frame);
+    else
+        session->send(session, slice_from_buf(frame));
+    buf_clear(frame);
+}
 
 /* Messages to other nodes. Losing a frame is allowed, reordering too; blocking is not. Called on
  * worker threads; slices are borrowed. */

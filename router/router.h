@@ -195,8 +195,8 @@ struct router_request {
      * not refuse it, and a full router has a reserve for it (core/bounds.c). */
     bool is_admitted;
     enum range_read_mode read_mode;
-    /* LINEARIZABLE: each range is read at its own instant. Without it, a SCAN, and a GET
-     * that needs several answers, are read as by READ_AT with RANGE_AT_NOW. */
+    /* LINEARIZABLE: each range is read at its own instant. Without it, a SCAN is read as by READ_AT
+     * with RANGE_AT_NOW, and a GET is of one moment, which it tells if it lacks rows. */
     bool per_range;
     /* LINEARIZABLE, which is then read `per_range`, and READ_AT: the nearest replica is asked, and
      * the leader only if that one cannot answer. */

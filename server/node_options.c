@@ -104,7 +104,8 @@ static const struct config_option node_option_table[] = {
              "this flag, keys that commit together are separated only if that adds capacity"),
     NODE_U64(
         "block-cache-bytes", block_cache_bytes, CONFIG_AUTO, "bytes", 1048576, UINT64_C(1) << 40,
-        "size of the storage engine's block cache; auto: what the other shares of --memory leave"),
+        "size of the storage engine's block cache, with the rows that leaders keep; auto: what the "
+        "other shares of --memory leave"),
     NODE_U64(
         "write-buffer-bytes", write_buffer_bytes, CONFIG_AUTO, "bytes", 1048576, UINT64_C(1) << 40,
         "memory for writes not yet in table files; auto: a sixteenth of --memory, up to 32 MiB, "

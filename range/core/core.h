@@ -267,6 +267,7 @@ struct range_replica {
     /* Of the last admin entry of this leadership that changes what may be proposed behind it; 0:
      * none. Nothing is proposed until it is applied (range_replica_may_propose). */
     uint64_t exclusive_index;
+    uint64_t admin_index; /* of the last entry that it has proposed other than commands */
 
     /* What components report to other threads (status.c). */
     struct {

@@ -72,3 +72,7 @@ void range_replica_put_birth(struct range_replica *replica, struct storage_batch
     range_replica_put_apply_state(replica, batch, &replica->applied);
     range_replica_put_record(replica, batch);
 }
+
+uint64_t range_store_election_us(const struct range_store *store) {
+    return store->config.election_ticks * store->config.tick_us;
+}

@@ -106,7 +106,10 @@ void range_permit_end_all(struct range_worker *worker) {
 void range_permit_free(struct range_permit *permit) {
     ASSERT(!permit->replica && permit->table.count == 0 && permit->charged_bytes == 0);
     list_remove(&permit->in_worker);
-    range_permit_use_done(&permit->use);
+    for (uint32_t i = 0; i < RANGE_KEY_SAMPLES; i++) {
+        buf_done(&permit->use.asked.keys[i]);
+        buf_done(&permit->use.large.keys[i]);
+    }
     ASSERT(pthread_mutex_destroy(&permit->samples_lock) == 0);
     ASSERT(pthread_rwlock_destroy(&permit->lock) == 0);
     memory_free(permit);
@@ -119,8 +122,10 @@ static bool may_permit(const struct range_replica *replica) {
     const struct range_worker *worker = replica->worker;
     return worker->store->config.lease_reads && !worker->stopped && replica->life == RANGE_ACTIVE &&
            range_replica_may_propose(replica) && raft_term(replica->raft) == replica->lead_term &&
-           range_in_flight_is_listed(replica) && replica->range_state.freeze.left_id == 0 &&
-           !range_replica_is_barred(replica) && !range_unsafe_recovery_pending(replica);
+           range_in_flight_is_listed(replica) &&
+           replica->admin_index <= replica->applied.applied.index &&
+           replica->range_state.freeze.left_id == 0 && !range_replica_is_barred(replica) &&
+           !range_unsafe_recovery_pending(replica);
 }
 
 /* The lease of a lone voter never ends, but an unused permit must, or it would cost a look in each
@@ -135,26 +140,6 @@ void range_permit_review(struct range_replica *replica) {
     atomic_store(&permit->until_us, until_us);
     if (until_us > 0 && list_empty(&permit->in_valid))
         list_push_back(&worker->reads->valid, &permit->in_valid);
-}
-
-/* Reads under a permit keep their range awake, and its lease alive, as those of the worker do. */
-void range_permit_tick(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->reads->valid) {
-        struct range_permit *permit = CONTAINER_OF(node, struct range_permit, in_valid);
-        uint64_t index;
-        const bool is_over = atomic_load(&permit->until_us) <= worker->now_us;
-        if (is_over) {
-            range_permit_lock(permit); /* No reader counts its use after this. */
-            atomic_store(&permit->until_us, 0);
-            range_permit_unlock(permit);
-            list_remove(node);
-        }
-        const uint64_t reads = range_permit_collect(permit);
-        if (reads == 0) continue;
-        range_keep_note_reads(permit, reads);
-        range_replica_touch(permit->replica);
-        (void)range_read_lease_index(permit->replica, &index); /* the next review tells */
-    }
 }
 
 /* ---- rounds of applying ---- */

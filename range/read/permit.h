@@ -9,8 +9,8 @@
  *      what only rounds change: the replica's descriptor, range state and applied timestamp, and
  *      the locks of its keys.
  *  P4  No other replica commits a write of these keys before `until_us`. That is withdrawn before
- *      any message leaves that could let one: a vote, a transfer, a split, a freeze or a change of
- *      replicas.
+ *      any message leaves that could let one: a vote, a transfer, a change of replicas, or an entry
+ *      that is no command, such as a split or an import.
  *  P5  While `until_us` is set, every write that is not applied is one that this leadership has put
  *      in flight on this worker (requests/in_flight.c). */
 #ifndef FLOTILLA_RANGE_READ_PERMIT_H
@@ -79,9 +79,6 @@ void range_permit_unlock(struct range_permit *permit);
 /* With the permit entered. */
 void range_permit_count_key(struct range_permit *permit, struct slice key);
 void range_permit_count_request(struct range_permit *permit, struct slice some_key, uint64_t steps);
-/* Adds that use to the range's heat, rates and activity. Returns the keys and scans. */
-uint64_t range_permit_collect(struct range_permit *permit);
-void range_permit_use_done(struct range_permit_use *use);
 
 /* ---- keep.c ---- */
 

@@ -40,7 +40,8 @@ static uint64_t take_samples(struct range_key_samples *samples, struct slice *re
     return count;
 }
 
-uint64_t range_permit_collect(struct range_permit *permit) {
+/* Adds the use to the range's heat, rates and activity. Returns the keys and scans. */
+static uint64_t collect(struct range_permit *permit) {
     struct range_replica *replica = permit->replica;
     struct range_permit_use *use = &permit->use;
     struct slice keys[RANGE_KEY_SAMPLES];
@@ -60,9 +61,22 @@ uint64_t range_permit_collect(struct range_permit *permit) {
     return asked;
 }
 
-void range_permit_use_done(struct range_permit_use *use) {
-    for (uint32_t i = 0; i < RANGE_KEY_SAMPLES; i++) {
-        buf_done(&use->asked.keys[i]);
-        buf_done(&use->large.keys[i]);
+/* Reads under a permit keep their range awake, and its lease alive, as those of the worker do. */
+void range_permit_tick(struct range_worker *worker) {
+    LIST_FOR_EACH_SAFE (node, &worker->reads->valid) {
+        struct range_permit *permit = CONTAINER_OF(node, struct range_permit, in_valid);
+        uint64_t index;
+        const bool is_over = atomic_load(&permit->until_us) <= worker->now_us;
+        if (is_over) {
+            range_permit_lock(permit); /* No reader counts its use after this. */
+            atomic_store(&permit->until_us, 0);
+            range_permit_unlock(permit);
+            list_remove(node);
+        }
+        const uint64_t reads = collect(permit);
+        if (reads == 0) continue;
+        range_keep_note_reads(permit, reads);
+        range_replica_touch(permit->replica);
+        (void)range_read_lease_index(permit->replica, &index); /* the next review tells */
     }
 }

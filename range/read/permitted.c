@@ -76,16 +76,18 @@ static bool get(struct visit *visit, struct range_permit *permit,
                 const struct range_request *request, struct range_reply *reply) {
     const struct range_replica *replica = permit->replica;
     struct range_tally tally = {0};
+    if (request->key_count > visit->steps_max) return false;
     reply->rows = ARENA_NEW_ARRAY(&visit->arena, struct range_row, request->key_count);
+    visit->steps += request->key_count;
+    if (!range_table_get(&permit->table, request->keys, request->key_count, read_ts(request),
+                         reply->rows))
+        return false;
     for (; reply->row_count < request->key_count; reply->row_count++) {
         const struct slice key = request->keys[reply->row_count];
-        struct range_row *row = &reply->rows[reply->row_count];
         if (!range_tally_has_room(&tally, visit->steps_max) || !is_users_key(replica, key) ||
-            !range_table_get(&permit->table, key, read_ts(request), row) ||
             !is_free(visit, replica, request, key))
             return false;
-        range_tally_add(&tally, row);
-        visit->steps++;
+        range_tally_add(&tally, &reply->rows[reply->row_count]);
     }
     range_rows_date(reply);
     for (uint32_t i = 0; i < request->key_count; i++)
@@ -193,7 +195,7 @@ enum status range_store_requests(struct range_store *store, struct range_session
     metric_add(&metric_range_reads_total, visit.answered);
     metric_add(&metric_range_reads_leased_total, visit.answered);
     metric_add(&metric_range_reads_permitted_total, visit.answered);
-    session->send(session, slice_from_buf(&visit.replies));
+    range_session_send_take(session, &visit.replies);
     const bool has_calls = rest.len > frame.len - decoder_left(&calls);
     if (has_calls && range_inbox_requests(store, session, slice_from_buf(&rest)) != STATUS_OK)
         range_store_refuse_frame(session, slice_from_buf(&rest), RANGE_RETRY_AFTER_US);

@@ -152,7 +152,7 @@ static bool find_known(const struct range_replica *replica, const struct range_g
         return true;
     }
     return permit && get->record_id.len == 0 &&
-           range_table_get(&permit->table, get->keys[index], get->at, ret_row);
+           range_table_get(&permit->table, &get->keys[index], 1, get->at, ret_row);
 }
 
 static struct txn_request_query query_of(const struct range_replica *replica,

@@ -49,9 +49,9 @@ static inline struct range_table_entry *range_table_entry_of(const struct tree_n
 
 /* The last entry at or before the key; NULL: there is none. */
 struct range_table_entry *range_table_floor(const struct range_table *table, struct slice key);
-/* False: the table does not know the key at that timestamp. */
-bool range_table_get(const struct range_table *table, struct slice key, uint64_t at,
-                     struct range_row *ret_row);
+/* A row for each key. False: the table does not know all of them at that timestamp. */
+bool range_table_get(const struct range_table *table, const struct slice *keys, uint32_t count,
+                     uint64_t at, struct range_row *ret_rows);
 /* Fills the reply's rows, `more` and `resume`, as range_page_read would. The scan has an end.
  * False: the table does not know all of that page, and the reply is unchanged. */
 bool range_table_scan(const struct range_table *table, const struct range_scan *scan,

@@ -5,16 +5,45 @@
 #include "base/memory.h"
 #include "range/read/page.h"
 
+#define KEYS_AT_ONCE 16U
+/* Of a value that is about to be copied. The processor itself fetches the rest ahead. */
+#define PREFETCHED_BYTES_MAX 1024U
+
+/* One step towards the key. NULL: the search is over. */
+static const struct tree_node *descend(const struct tree_node *node, struct slice key,
+                                       struct range_table_entry **floor) {
+    struct range_table_entry *entry = range_table_entry_of(node);
+    const int order = slice_compare(range_table_key(entry), key);
+    if (order <= 0) *floor = entry;
+    if (order == 0) return NULL;
+    return order < 0 ? node->right : node->left;
+}
+
 struct range_table_entry *range_table_floor(const struct range_table *table, struct slice key) {
     struct range_table_entry *floor = NULL;
-    for (const struct tree_node *node = table->entries.root; node;) {
-        struct range_table_entry *entry = range_table_entry_of(node);
-        const int order = slice_compare(range_table_key(entry), key);
-        if (order == 0) return entry;
-        if (order < 0) floor = entry;
-        node = order < 0 ? node->right : node->left;
-    }
+    for (const struct tree_node *node = table->entries.root; node;)
+        node = descend(node, key, &floor);
     return floor;
+}
+
+/* Each step of one search waits for memory. Several searches wait together. */
+static void find_floors(const struct range_table *table, const struct slice *keys, uint32_t count,
+                        struct range_table_entry **ret_floors) {
+    const struct tree_node *nodes[KEYS_AT_ONCE];
+    ASSERT_CMP(count, <=, KEYS_AT_ONCE);
+    for (uint32_t i = 0; i < count; i++) {
+        nodes[i] = table->entries.root;
+        ret_floors[i] = NULL;
+    }
+    for (bool goes_on = true; goes_on;) {
+        goes_on = false;
+        for (uint32_t i = 0; i < count; i++) {
+            if (!nodes[i]) continue;
+            nodes[i] = descend(nodes[i], keys[i], &ret_floors[i]);
+            if (nodes[i]) memory_prefetch(nodes[i], sizeof(struct range_table_entry) + keys[i].len);
+            goes_on |= nodes[i] != NULL;
+        }
+    }
 }
 
 /* Readers on other processors share the cache line for as long as nobody stores into it. */
@@ -33,21 +62,33 @@ static bool knows_gap(const struct range_table_entry *entry, uint64_t at) {
 
 static struct range_row row_of(const struct range_table_entry *entry) {
     if (entry->kind == RANGE_TABLE_ABSENT) return (struct range_row){.absent_ts = entry->ts};
+    memory_prefetch(entry->bytes + entry->key_len, min_u64(entry->value_len, PREFETCHED_BYTES_MAX));
     return (struct range_row){.key = range_table_key(entry),
                               .value = slice_make(entry->bytes + entry->key_len, entry->value_len),
                               .version = entry->ts,
                               .meta = entry->meta};
 }
 
-bool range_table_get(const struct range_table *table, struct slice key, uint64_t at,
+static bool read_key(struct range_table_entry *floor, struct slice key, uint64_t at,
                      struct range_row *ret_row) {
-    struct range_table_entry *floor = range_table_floor(table, key);
     if (!floor) return false;
     const bool exists = slice_equal(range_table_key(floor), key);
     if (exists ? !knows_key(floor, at) : !knows_gap(floor, at)) return false;
     mark_read(floor);
     if (!exists) mark_read(range_table_entry_of(tree_next(&floor->node)));
     *ret_row = exists ? row_of(floor) : (struct range_row){.absent_ts = floor->gap_ts};
+    return true;
+}
+
+bool range_table_get(const struct range_table *table, const struct slice *keys, uint32_t count,
+                     uint64_t at, struct range_row *ret_rows) {
+    struct range_table_entry *floors[KEYS_AT_ONCE];
+    for (uint32_t done = 0; done < count;) {
+        const uint32_t share = (uint32_t)min_u64(count - done, KEYS_AT_ONCE);
+        find_floors(table, keys + done, share, floors);
+        for (uint32_t i = 0; i < share; i++, done++)
+            if (!read_key(floors[i], keys[done], at, &ret_rows[done])) return false;
+    }
     return true;
 }
 

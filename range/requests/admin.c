@@ -17,6 +17,7 @@ enum status range_admin_propose(struct range_replica *replica, enum range_entry_
     enum status status = raft_propose(replica->raft, payload, ret_id);
     payload_unref(payload);
     if (status != STATUS_OK) return STATUS_BUSY;
+    replica->admin_index = ret_id->index;
     if (exclusive) replica->exclusive_index = ret_id->index;
     return STATUS_OK;
 }
@@ -70,6 +71,7 @@ void range_admin_attach(struct range_replica *replica) {
 
 void range_admin_lead(struct range_replica *replica) {
     replica->exclusive_index = 0;
+    replica->admin_index = 0;
 }
 
 void range_admin_step_down(struct range_replica *replica) {

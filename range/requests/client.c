@@ -45,10 +45,9 @@ void range_client_put(struct range_worker *worker, struct range_client *client) 
 
 static void send_frame(struct range_client *client) {
     if (client->frame.len == 0) return;
-    client->session->send(client->session, slice_from_buf(&client->frame));
+    range_session_send_take(client->session, &client->frame);
     /* A session with a watch keeps its client for long, and there may be thousands of those. */
     if (client->frame.cap > KEPT_FRAME_BYTES_MAX) buf_done(&client->frame);
-    buf_clear(&client->frame);
 }
 
 static bool withholds(struct range_session *session, const struct range_reply *reply,

@@ -146,10 +146,6 @@ uint32_t range_store_worker_count(const struct range_store *store) {
     return store->worker_count;
 }
 
-uint64_t range_store_election_us(const struct range_store *store) {
-    return store->config.election_ticks * store->config.tick_us;
-}
-
 struct range_worker *range_store_worker(struct range_store *store, uint32_t worker) {
     ASSERT_CMP(worker, <, store->worker_count);
     return store->workers[worker];

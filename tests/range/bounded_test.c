@@ -36,6 +36,7 @@ static struct cluster *new_cluster(uint64_t seed, uint32_t read_steps_max, bool 
     config.ranges = 2;
     config.read_steps_max = read_steps_max;
     config.lease_reads = lease_reads;
+    config.keeps_no_rows = true;
     struct cluster *cluster = cluster_new(&config);
     for (uint32_t range = 1; range <= 2; range++)
         cr_assert_neq(cluster_wait_leader(cluster, range), 0);

@@ -29,6 +29,7 @@ test_sources = files(
   'coordinator/commit/state_test.c',
   'coordinator/commit/unmarked_test.c',
   'coordinator/wait/coordinator_conflicts_test.c',
+  'core/get_parts_test.c',
   'core/router_calls_test.c',
   'core/router_map_test.c',
   'core/router_overload_test.c',

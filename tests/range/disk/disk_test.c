@@ -140,6 +140,7 @@ static uint32_t gets_in_pool(uint32_t count) {
 }
 
 Test(range_disk, gets_skip_the_cache_while_many_miss_it_and_the_pool_is_quick) {
+    solo.config.newest_rows_bytes = 1; /* no row fits */
     solo_start();
     solo_write(solo_put("a", "one"));
     miss_often((struct range_crowd_time){.reading_us = 100, .runnable_us = 50});
@@ -150,6 +151,7 @@ Test(range_disk, gets_skip_the_cache_while_many_miss_it_and_the_pool_is_quick) {
 }
 
 Test(range_disk, gets_that_skip_the_cache_do_not_fill_the_queue) {
+    solo.config.newest_rows_bytes = 1;
     solo.config.pending_max = 8;
     solo_start();
     solo_write(solo_put("a", "one"));

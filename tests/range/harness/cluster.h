@@ -23,6 +23,7 @@ struct cluster_config {
     uint32_t quiesce_ticks;  /* 0: ranges never go quiet */
     uint32_t election_ticks; /* 15, of 10 ms */
     bool lease_reads;
+    bool keeps_no_rows;                  /* leaders read all from the engine */
     uint64_t delay_min_us, delay_max_us; /* of every message */
     uint32_t drop_per_mille, duplicate_per_mille;
     uint64_t sync_us;   /* of one disk sync */

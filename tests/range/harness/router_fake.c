@@ -121,6 +121,7 @@ static void read_keys(struct fake *fake, const struct range_request *request,
             mvcc_get(&reader, request->keys[i], read_ts(fake, request), &value, &version);
         bool found = status == STATUS_OK && version.kind == MVCC_PUT;
         reply->rows[i] = (struct range_row){0};
+        if (reply->since_ts < version.commit_ts) reply->since_ts = version.commit_ts;
         if (found)
             reply->rows[i] = (struct range_row){.value = arena_copy(&fake->arena, version.value),
                                                 .version = version.commit_ts};
@@ -291,6 +292,11 @@ static void serve_as_leader(struct fake *fake, struct fake_range *range,
     reply->kind = request->kind;
     reply->dated = request->read_mode == RANGE_READ_AT;
     if (reply->dated) reply->as_of = read_ts(fake, request);
+    if (request->is_part) {
+        const uint64_t said = fake->nodes[range->leader].as_of;
+        reply->dated = reply->is_part = true;
+        reply->as_of = said > 0 ? said : fake->next_ts - 1;
+    }
     check_span(range, request);
     switch (request->kind) {
     case RANGE_GET:

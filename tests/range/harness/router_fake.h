@@ -26,7 +26,7 @@ struct fake_node {
     uint64_t requests, frames;
     uint64_t writes_seen;
     uint64_t request_us, busy_until_us; /* it answers one request at a time, each in so long */
-    uint64_t as_of;                     /* what it says with stale reads */
+    uint64_t as_of;                     /* what it says with stale reads and parts of batches */
     bool behind; /* refuses those: it does not know the range as it is asked for */
 };
 

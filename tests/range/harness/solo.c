@@ -154,6 +154,7 @@ void solo_init(void) {
         .election_ticks = 15,
         .lease_drift_ppm = 10000,
         .lease_reads = true,
+        .newest_rows_bytes = 1U << 20,
         .log_entries_kept = 10000,
         .log_bytes_kept = 64u << 20,
         .snapshot_bytes_per_s = 100u << 20,
