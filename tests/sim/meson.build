@@ -89,6 +89,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'rules/rules.c',
   'rules/rules_bounds.c',
   'rules/rules_cache.c',
+  'rules/rules_permit.c',
   'rules/rules_health.c',
   'rules/rules_leases.c',
   'rules/rules_locks.c',

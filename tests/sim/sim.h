@@ -67,6 +67,7 @@ struct sim_options {
     X(gathered_writes, "outcomes that came from a gatherer")          \
     X(returned_writes, "writes that a gatherer returned")             \
     X(early_steps, "commits announced to a range early")              \
+    X(permitted_reads, "reads served under a permit")                 \
     X(reads_from_locks, "reads served from their locks")              \
     X(programs_fenced, "intervals that they have locked")             \
     X(programs_left_early, "pages that they have left early")         \

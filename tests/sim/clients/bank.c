@@ -37,7 +37,8 @@ struct banker {
     struct sim *sim;
     uint32_t router;
     bool busy, waiting, looks;
-    bool plainly; /* looks: not at a timestamp */
+    bool plainly;  /* looks: not at a timestamp */
+    bool as_batch; /* and in the default mode, which shows one moment */
     char request_id[32];
     struct bank_event write;
     enum router_code last_code;
@@ -128,11 +129,16 @@ static void told_look(struct banker *banker, const struct router_reply *reply) {
     struct sim *sim = banker->sim;
     struct sim_bank *bank = sim->bank;
     banker->busy = bank->verified && reply->row_count < 2 * bank->count;
+    uint64_t moment = reply->as_of;
+    for (uint32_t i = 0; banker->as_batch && i < reply->row_count; i++)
+        if (moment < reply->rows[i].version) moment = reply->rows[i].version;
     for (uint32_t i = 0; i < reply->row_count; i++) {
         const struct range_row *row = &reply->rows[i];
         const struct account *account = &bank->accounts[i / 2];
         struct bank_event read = {.number = banker->write.number,
-                                  .ts = banker->plainly ? row->version : reply->as_of,
+                                  .ts =
+                                      banker->plainly && !banker->as_batch ? row->version : moment,
+                                  .of_batch = banker->as_batch,
                                   .account = i / 2,
                                   .version = row->version,
                                   .of_count = i % 2 == 1};
@@ -215,7 +221,8 @@ static void begin(struct banker *banker) {
     banker->busy = true;
     bool of_crowd = banker >= bank->bankers + BANKERS;
     banker->looks = bank->verified || (!of_crowd && sim_chance(sim, 300));
-    banker->plainly = !bank->verified && sim_chance(sim, 500);
+    banker->plainly = !bank->verified && sim_chance(sim, 600);
+    banker->as_batch = banker->plainly && sim_chance(sim, 600);
     for (uint32_t i = 0; i < bank->count; i++)
         banker->floors[i] = bank->accounts[i].done;
     banker->floor_ts = bank->newest_ts;
@@ -305,6 +312,7 @@ static void send(struct banker *banker) {
     if (banker->looks) {
         request.op = ROUTER_GET;
         request.read_mode = banker->plainly ? RANGE_READ_INDEX : RANGE_READ_AT;
+        if (banker->as_batch) request.read_mode = RANGE_READ_LINEARIZABLE;
         request.at = banker->plainly ? 0 : RANGE_AT_NOW;
         request.follower = !banker->plainly && sim_chance(sim, 500); /* after the first range */
         request.keys = keys;

@@ -37,6 +37,7 @@ struct bank_event {
     enum bank_guard guard;
     uint32_t account; /* that is guarded, or read */
     uint64_t version; /* unchanged since, or the one that was read */
+    bool of_batch;    /* a read in the default mode; `ts` is the newest version that it shows */
     bool of_count;    /* a read: of the count, not the balance */
     int64_t value;
 };

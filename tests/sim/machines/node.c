@@ -470,7 +470,9 @@ static void receive_requests(struct sim_node *node, const struct sim_message *me
     if (router->incarnation != message->from_incarnation) return; /* its stream is gone */
     struct sim_session *session = session_of(node, router);
     sim_rules_requests(sim, node, router, frame);
+    sim->rules->takes_requests = true;
     enum status status = range_store_requests(node->store, &session->base, frame);
+    sim->rules->takes_requests = false;
     if (status == STATUS_BUSY)
         range_store_refuse_frame(&session->base, frame, 1000);
     else if (status != STATUS_OK)

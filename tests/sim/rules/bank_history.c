@@ -21,7 +21,9 @@ static int compare_events(const void *a, const void *b) {
 static void judge_read(struct sim *sim, const struct bank_event *read, const struct state *state) {
     int64_t value = read->of_count ? state->count : state->balance;
     if (read->value != value || read->version != state->version)
-        sim_broken(sim, "a read shows the transfers up to its timestamp, each once",
+        sim_broken(sim,
+                   read->of_batch ? "a batch is of one moment"
+                                  : "a read shows the transfers up to its timestamp, each once",
                    "request %" PRIu64 ", account %u: %" PRId64 " of %" PRIu64 ", not %" PRId64
                    " of %" PRIu64,
                    read->number, read->account, read->value, read->version, value, state->version);

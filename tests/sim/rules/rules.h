@@ -102,6 +102,7 @@ struct shown_key {
     const struct sim_node *node; /* NULL: unused */
     struct buf key;
     uint64_t version, at;
+    const char *rule;
 };
 
 /* What placement wants, and why. */
@@ -138,6 +139,7 @@ struct sim_rules {
     struct call_rules calls[SIM_NODES_MAX][SIM_ROUTERS][CALLS_KEPT];
     struct shown_key shown[SHOWN_KEPT]; /* a ring */
     uint64_t shown_total;
+    bool takes_requests; /* a node does, so whatever it answers now is under a permit */
     struct promise_rules promises[SIM_HOSTS_MAX][SIM_RANGES_MAX + 1]; /* by group */
     struct known_route {
         uint64_t serial;
@@ -212,6 +214,11 @@ void sim_rules_order_get(struct sim *sim, const struct sim_node *node,
 bool sim_rules_had_value(const struct sim_node *node, struct slice key, uint64_t ts);
 void sim_rules_order_snapshot(struct sim *sim, const struct sim_node *node,
                               const struct call_rules *call, const struct range_reply *reply);
+
+/* rules_permit.c */
+void sim_rules_permitted(struct sim *sim, const struct sim_node *node,
+                         const struct range_replica *replica, const struct call_rules *call,
+                         const struct range_reply *reply);
 
 /* rules_cache.c */
 /* Checks every entry of the leader's table that could answer the request. */

@@ -17,6 +17,9 @@
 #include "tests/sim/rules/rules.h"
 
 #define RULE "all answers have one order"
+#define PERMIT_RULE "a permit passes no write in flight"
+#define PARTS_RULE "the parts of a batch say when they hold"
+#define SNAPSHOT_RULE "a snapshot is no older than its request"
 
 /* Of the key's newest version up to `at`, also if that is a deletion. 0: the node has none. */
 static uint64_t peek_at(const struct sim_node *node, struct slice key, uint64_t at,
@@ -63,7 +66,7 @@ static void judge(struct sim *sim, const struct shown_key *shown) {
     if (!shown->node || !shown->node->host.up || sim->rules->history_broken) return;
     const uint64_t version = version_at(shown->node, slice_from_buf(&shown->key), shown->at);
     if (version > shown->version)
-        sim_broken(sim, RULE,
+        sim_broken(sim, shown->rule,
                    "node %u has shown version %" PRIu64 " to a get that takes place at %" PRIu64
                    ", but the key has version %" PRIu64,
                    shown->node->host.number, shown->version, shown->at, version);
@@ -82,11 +85,12 @@ void sim_rules_order_get(struct sim *sim, const struct sim_node *node,
         ASSERT(!keys.failed);
         if (reply->is_part && reply->rows[i].version == 0 &&
             had_value_between(node, key, reply->since_ts, reply->as_of))
-            sim_broken(sim, RULE, "node %u calls a key absent since %" PRIu64 ", too early",
+            sim_broken(sim, PARTS_RULE, "node %u calls a key absent since %" PRIu64 ", too early",
                        node->host.number, reply->since_ts);
         judge(sim, shown);
         buf_assign(&shown->key, key);
         shown->node = node;
+        shown->rule = sim->rules->takes_requests ? PERMIT_RULE : RULE;
         shown->at = at;
         shown->version = reply->rows[i].version;
         /* An absent key shows its deletion, which may have been swept. */
@@ -98,7 +102,7 @@ void sim_rules_order_get(struct sim *sim, const struct sim_node *node,
 void sim_rules_order_snapshot(struct sim *sim, const struct sim_node *node,
                               const struct call_rules *call, const struct range_reply *reply) {
     if (reply->as_of < call->floor_ts)
-        sim_broken(sim, RULE,
+        sim_broken(sim, SNAPSHOT_RULE,
                    "node %u has made a snapshot at %" PRIu64 ", %" PRIu64 " was granted before",
                    node->host.number, reply->as_of, call->floor_ts);
 }

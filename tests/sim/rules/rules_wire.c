@@ -345,9 +345,10 @@ void sim_rules_requests(struct sim *sim, const struct sim_node *node, const stru
 }
 
 /* A get under a permit may pass committed writes of other keys. rules_order.c judges its own. */
-static uint64_t known_index(const struct range_replica *replica, const struct call_rules *call) {
+static uint64_t known_index(const struct sim *sim, const struct range_replica *replica,
+                            const struct call_rules *call) {
     struct raft_view view;
-    if (call->keys.len == 0 || !replica->reads->permit) return replica->applied.applied.index;
+    if (call->keys.len == 0 || !sim->rules->takes_requests) return replica->applied.applied.index;
     raft_view(replica->raft, &view);
     return view.commit;
 }
@@ -356,12 +357,13 @@ static void check_read(struct sim *sim, const struct sim_node *node, const struc
                        const struct range_reply *reply) {
     const struct range_replica *replica = sim_replica_on(node, call->range_id);
     if (!replica) return; /* removed in the turn that served it */
+    if (sim->rules->takes_requests) sim_rules_permitted(sim, node, replica, call, reply);
     if (call->keys.len > 0) sim_rules_order_get(sim, node, replica, call, reply);
     if (call->makes_snapshot && range_store_role(node->store) != CLUSTER_STANDBY)
         sim_rules_order_snapshot(sim, node, call, reply);
     if (reply->dated && !reply->is_part)
         check_dated(sim, node, replica, call, reply);
-    else if (known_index(replica, call) < call->floor)
+    else if (known_index(sim, replica, call) < call->floor)
         sim_broken(sim, "a read shows everything that was applied before it came",
                    "node %u served range %" PRIu64 " at index %" PRIu64 ", %" PRIu64
                    " was applied before",
