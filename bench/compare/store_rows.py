@@ -1,6 +1,6 @@
 """The rows of `./dev bench store`, and their floors. transact_rows.py measures them."""
 import transact_rows
-from floors import Bounds, at_least
+from floors import at_least
 from transact_rows import CALLERS, Row
 from transact_stores import Load, Table
 
@@ -12,16 +12,16 @@ BULK = Table("bulk", 240_000, 100, is_bulk=True)
 ROWS = {row.name: row for row in (
     Row("ycsb-a", "Half reads, half updates (YCSB A)", Load(UPDATED, "ycsb-a", CALLERS)),
     Row("ycsb-b", "95% reads, 5% updates (YCSB B)", Load(UPDATED, "ycsb-b", CALLERS)),
-    Row("ycsb-c", "Only reads (YCSB C)", Load(READ, "ycsb-c", CALLERS)),
+    Row("ycsb-c", "Only reads (YCSB C)", Load(READ, "ycsb-c", CALLERS), at_least(2, 3)),
+    Row("get", "The same from one caller", Load(READ, "ycsb-c", 1), at_least(0.5, 1)),
     Row("ycsb-d", "95% reads of recent rows, 5% inserts (YCSB D)", Load(READ, "ycsb-d", CALLERS)),
     Row("ycsb-e", "95% scans of up to 100 rows, 5% inserts (YCSB E)",
-        Load(READ, "ycsb-e", CALLERS), at_least(1, 2)),
+        Load(READ, "ycsb-e", CALLERS), at_least(1.8, 3)),
     Row("ycsb-e-aged", "The same with five versions and a small cache",
         Load(AGED, "ycsb-e-even", CALLERS), at_least(0.55, 2)),
     transact_rows.ROWS["ycsb-f"],
-    Row("scan", "One long scan, in rows", Load(READ, "scan", 1), at_least(0.75, 2)),
-    Row("gets", "Batches of 100 gets, in rows", Load(READ, "gets", 4),
-        Bounds(goal=1, more_is_better=True)),
+    Row("scan", "One long scan, in rows", Load(READ, "scan", 1), at_least(1.3, 2)),
+    Row("gets", "Batches of 100 gets, in rows", Load(READ, "gets", 4), at_least(1.2, 2)),
     Row("import", "Loading shuffled rows: `import` against `COPY`", Load(BULK, "import", 1),
         at_least(0.7, 1)),
     Row("delete", "Deleting a span: `delete-span` against `DELETE`", Load(BULK, "delete", 1),

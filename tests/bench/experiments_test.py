@@ -98,7 +98,7 @@ class TransactFloors(unittest.TestCase):
             self.assertRaises(measure.Failed, store.check)
 
     def test_a_lone_scan_is_judged_by_its_rate(self):
-        for per_s, code in (80, 0), (70, 1):
+        for per_s, code in (140, 0), (120, 1):
             result = transact_rows.Result(store_rows.ROWS["scan"], {
                 "flotilla": [{"per_s": per_s}], "postgresql": [{"per_s": 100}]})
             self.assertEqual(reported(result.figures())[0], code)
