@@ -596,8 +596,8 @@ type BatchGetRequest struct {
 	// As in GetRequest.
 	At       uint64 `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
 	MaxAgeMs uint64 `protobuf:"varint,4,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
-	// READ_MODE_LINEARIZABLE: each range is read at its own instant, which needs no timestamp from
-	// placement. Without it, several ranges are read as by READ_MODE_SNAPSHOT.
+	// READ_MODE_LINEARIZABLE: each range is read at its own instant. Without it, all keys are read at
+	// one moment, which may take a second round and a timestamp from placement.
 	PerRange bool `protobuf:"varint,5,opt,name=per_range,json=perRange,proto3" json:"per_range,omitempty"`
 	// For client libraries that run transactions themselves; all others use `for_update` of Transact.
 	Claim                *Claim   `protobuf:"bytes,6,opt,name=claim,proto3" json:"claim,omitempty"`
@@ -754,7 +754,8 @@ type BatchGetResponse struct {
 	// One per key, in the order of the request. At least one; fewer than keys: the answer is full, ask
 	// again for the other keys, with at = as_of for the same cut.
 	Results []*GetResponse `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	// Stale reads: the smallest of the ranges that were read. READ_MODE_SNAPSHOT: the moment of all.
+	// Stale reads: the smallest of the ranges that were read. READ_MODE_SNAPSHOT, and a default answer
+	// that lacks keys: the moment of all.
 	AsOf                 uint64   `protobuf:"varint,2,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -819,7 +820,8 @@ type ScanRequest struct {
 	At uint64 `protobuf:"varint,8,opt,name=at,proto3" json:"at,omitempty"`
 	// As in GetRequest.
 	MaxAgeMs uint64 `protobuf:"varint,9,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
-	// As in BatchGetRequest.
+	// READ_MODE_LINEARIZABLE: each range and page is read at its own instant, which needs no timestamp
+	// from placement. Without it, the scan is read as by READ_MODE_SNAPSHOT.
 	PerRange bool `protobuf:"varint,10,opt,name=per_range,json=perRange,proto3" json:"per_range,omitempty"`
 	// The next_page_token of the page before, in a request that is otherwise the same. It names the
 	// place and the moment; so it is good through any router, for as long as history is kept. In
