@@ -261,12 +261,12 @@ func (a *attempts) piped(call *kv.PipeCall) (*kv.PipeReply, error) {
 	steps := len(write.GetGuards()) + len(write.GetOperations()) + len(write.GetHoldEnds())
 	keys := len(call.GetBatchGet().GetKeys())
 	a.require(steps+keys <= partsMax, "the request has over 10,000 keys or steps; split it")
-	if a.err != nil || a.left() < quickLeftMin {
+	if a.err != nil || a.left() < quickLeftMin || a.obstacle() != nil {
 		return race(a, pipedExchange(call, nil))
 	}
 	first := &runner[*kv.PipeReply]{}
 	first.enter(a)
-	if isClosed(first.link.ready) && first.link.failure == nil && a.obstacle() == nil {
+	if isClosed(first.link.ready) && first.link.failure == nil {
 		begun, f := first.link.openPipe().begin(a.ctx, call, beforeTheEnd(a.limit()), true)
 		if f == nil {
 			if reply := begun.awaitQuickly(a.ctx); reply != nil {

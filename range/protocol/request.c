@@ -351,18 +351,22 @@ static void decode_request_options(struct decoder *in, struct range_request *req
         in->failed = true;
 }
 
+static void decode_head(struct decoder *in, struct range_request *request) {
+    *request = (struct range_request){.call_id = decode_varint(in)};
+    uint8_t kind = decode_u8(in);
+    request->kind = (enum range_request_kind)(kind & ~KIND_HAS_USER);
+    request->range_id = decode_varint(in);
+    request->epoch.conf_version = decode_varint(in);
+    request->epoch.span_version = decode_varint(in);
+    request->timeout_us = decode_varint(in);
+    if (kind & KIND_HAS_USER) request->user = decode_user(in);
+    if (kind & KIND_HAS_OPTIONS) decode_request_options(in, request);
+}
+
 enum status range_request_decode(struct slice call, struct arena *arena,
                                  struct range_request *request) {
     struct decoder in = decoder_make(call);
-    *request = (struct range_request){.call_id = decode_varint(&in)};
-    uint8_t kind = decode_u8(&in);
-    request->kind = (enum range_request_kind)(kind & ~KIND_HAS_USER);
-    request->range_id = decode_varint(&in);
-    request->epoch.conf_version = decode_varint(&in);
-    request->epoch.span_version = decode_varint(&in);
-    request->timeout_us = decode_varint(&in);
-    if (kind & KIND_HAS_USER) request->user = decode_user(&in);
-    if (kind & KIND_HAS_OPTIONS) decode_request_options(&in, request);
+    decode_head(&in, request);
     if (request->short_keys) unfold_body(&in, arena);
     if (request->short_keys && request->kind == RANGE_WRITE) in.failed = true; /* it is borrowed */
     if (in.failed) return STATUS_CORRUPTION;
@@ -416,9 +420,9 @@ enum status range_request_decode(struct slice call, struct arena *arena,
 
 bool range_request_is_read(struct slice call) {
     struct decoder in = decoder_make(call);
-    (void)decode_varint(&in); /* the call id */
-    const uint8_t kind = decode_u8(&in) & ~(KIND_HAS_USER | KIND_HAS_OPTIONS);
-    return kind == RANGE_GET || kind == RANGE_SCAN;
+    struct range_request head;
+    decode_head(&in, &head);
+    return (head.kind == RANGE_GET || head.kind == RANGE_SCAN) && !head.short_keys;
 }
 
 enum status range_request_peek(struct slice call, uint64_t *ret_call_id, uint64_t *ret_range_id) {

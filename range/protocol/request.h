@@ -255,7 +255,7 @@ enum status range_request_decode(struct slice call, struct arena *arena,
 enum status range_reply_decode(struct slice call, struct arena *arena,
                                struct range_descriptor *descriptor_storage,
                                struct range_reply *reply) MUST_CHECK;
-/* Whether a call is a GET or a SCAN, by its head alone. */
+/* Whether a call is a GET or a SCAN whose keys need no unfolding, by its head alone. */
 bool range_request_is_read(struct slice call);
 /* Just the range id (of a request) or call id, for dispatch. */
 enum status range_request_peek(struct slice call, uint64_t *ret_call_id,

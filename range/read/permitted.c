@@ -1,9 +1,9 @@
 /* Reads that are answered by the thread that brings them, under their leader's permit (permit.h).
  *
  * It answers only what the worker would answer at once, from the same table. Anything else goes to
- * the worker unchanged: a miss, a lock, a write in flight, and every refusal. So the thread never
- * waits, neither for a disk nor for a worker, and does as much for a frame as a worker does for one
- * read. */
+ * the worker unchanged: a miss, a lock, a write in flight, and every refusal. So the thread waits
+ * for no disk and no turn, at most for the mutex of the range's locks. It does as much for a frame
+ * as a worker does for one read. */
 #include "range/read/permit.h"
 
 #include "base/assert.h"
@@ -144,7 +144,9 @@ static bool serve(struct visit *visit, struct range_permit *permit,
 
 static bool answer(struct visit *visit, struct slice call) {
     struct range_request request;
-    if (visit->steps >= visit->steps_max || !range_request_is_read(call)) return false;
+    if (visit->steps >= visit->steps_max || visit->replies.len >= RANGE_FRAME_FLUSH_BYTES ||
+        !range_request_is_read(call))
+        return false;
     arena_reset(&visit->arena);
     if (range_request_decode(call, &visit->arena, &request) != STATUS_OK ||
         !is_plain_read(&request) || !range_authorize_read(visit->store, visit->session, &request))

@@ -1,5 +1,7 @@
 /* A read that its leader's table knows is answered before any worker has had a turn, and only while
  * that is safe. */
+#include <stdio.h>
+
 #include "range/caches/caches.h"
 #include "range/gc/internal.h"
 #include "range/read/permit.h"
@@ -63,6 +65,27 @@ Test(range_permit, a_frame_is_divided_between_the_table_and_the_worker) {
     solo_settle();
     SOLO_EXPECT(put, RANGE_REPLY_OK);
     SOLO_EXPECT(miss, RANGE_REPLY_OK);
+}
+
+/* A frame past the transport's limit would end the router's session. */
+Test(range_permit, it_answers_no_more_of_a_frame_than_fills_one) {
+    solo.config.newest_rows_bytes = 4U << 20;
+    solo_start();
+    for (unsigned i = 0; i < 40; i++) {
+        char *key = arena_alloc(&solo.arena, 4000);
+        (void)snprintf(key, 4000, "a%02u%s", i, solo_text('k', 3900));
+        solo_write(solo_put(key, "1"));
+    }
+    learn(solo_scan("a", "b"));
+    struct buf frame = {0};
+    const struct range_reply *replies[20];
+    for (unsigned i = 0; i < 20; i++)
+        replies[i] = solo_encode(&frame, solo_scan("a", "b"));
+    cr_assert_eq(range_store_requests(solo.store, &solo.session, solo_keep(&frame)), STATUS_OK);
+    SOLO_EXPECT(replies[5], RANGE_REPLY_OK);
+    SOLO_EXPECT(replies[8], SOLO_WAITS);
+    solo_settle();
+    SOLO_EXPECT(replies[19], RANGE_REPLY_OK);
 }
 
 Test(range_permit, a_write_bars_its_key_from_the_request_for_its_timestamp_on) {
