@@ -161,6 +161,17 @@ func TestAScanKeepsTheVersionThatItToldBeforeItsFirstRow(t *testing.T) {
 	equal(t, rows.Version(), version)
 }
 
+func TestAScanEndsWithItsContext(t *testing.T) {
+	must(db.Put(ctx, "ended/a", nil))
+	must(db.Put(ctx, "ended/b", nil))
+	brief, cancel := context.WithCancel(ctx)
+	rows := db.Scan(brief, flotilla.Prefix("ended/"), nil)
+	equal(t, rows.Next(), true)
+	cancel()
+	equal(t, rows.Next(), false)
+	fails(t, rows.Err(), context.Canceled)
+}
+
 func TestValuesBeyondOneAnswer(t *testing.T) {
 	keys := []string{"large/1", "large/2", "large/3", "large/4", "large/none"}
 	for _, key := range keys[:4] {
