@@ -50,7 +50,7 @@
     X(range_reads_total, COUNTER, "requests", "reads served")                                      \
     X(range_reads_leased_total, COUNTER, "requests", "reads served under a lease")                 \
     X(range_reads_permitted_total, COUNTER, "requests",                                            \
-      "of those, reads that were served from memory, without a worker")                            \
+      "reads served from the rows that leaders keep, without a worker")                            \
     X(range_newest_rows_bytes, GAUGE, "bytes", "memory in which leaders keep their newest rows")   \
     X(range_reads_behind_writes_total, COUNTER, "requests",                                        \
       "gets that waited for a write of their key")                                                 \

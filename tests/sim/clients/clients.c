@@ -362,7 +362,8 @@ static void send_operation(struct client *client) {
     sending->command.guards = sending->guards;
     sending->command.ops = sending->ops;
     sending->request.command = &sending->command;
-    sending->request.per_range = true; /* snapshots are the auditor's and the bank's */
+    /* Snapshots are the auditor's and the bank's. But only registers are deleted. */
+    sending->request.per_range = operation->kind != OPERATION_READ || operation->number % 2 == 0;
     if (sim->config.leases_fail ? !operation->unjudged : sim_chance(sim, 200))
         sending->request.read_mode = RANGE_READ_INDEX;
     else

@@ -93,6 +93,7 @@ struct call_rules {
     uint64_t floor;      /* highest index of the range applied anywhere when it came */
     uint64_t floor_ts;   /* newest timestamp that placement had given to anybody when it came */
     bool part;           /* of a transaction: it may be asked twice, and tells of what was */
+    bool of_follower;    /* it is ordered against snapshots only if a permit answers it */
     bool makes_snapshot; /* a read at RANGE_AT_NOW */
     struct buf keys;     /* of a default get, each with its length; else empty */
 };

@@ -294,11 +294,11 @@ static bool is_early(struct slice encoded, struct arena *arena) {
            command.part->early;
 }
 
-/* Refills `keys`. A follower's read promises no order against snapshots. */
+/* Refills `keys`. */
 static struct buf keys_of_default_get(struct buf keys, const struct range_request *request) {
     buf_clear(&keys);
-    if (request->kind != RANGE_GET || request->read_mode > RANGE_READ_INDEX || request->follower ||
-        request->claim || request->record_id.len > 0)
+    if (request->kind != RANGE_GET || request->read_mode > RANGE_READ_INDEX || request->claim ||
+        request->record_id.len > 0)
         return keys;
     for (uint32_t i = 0; i < request->key_count; i++)
         encode_bytes(&keys, request->keys[i]);
@@ -337,6 +337,7 @@ void sim_rules_requests(struct sim *sim, const struct sim_node *node, const stru
             .floor = RANGE_INITIAL_INDEX +
                      sim->rules->ranges[sim_range_slot(sim, range_id)].applied_count,
             .floor_ts = sim->rules->last_timestamp,
+            .of_follower = request.follower,
             .makes_snapshot = request.read_mode == RANGE_READ_AT && request.at == RANGE_AT_NOW,
             .keys = keys_of_default_get(slot->keys, &request),
             .part = request.kind == RANGE_WRITE && is_part(request.command, &arena)};
@@ -358,7 +359,8 @@ static void check_read(struct sim *sim, const struct sim_node *node, const struc
     const struct range_replica *replica = sim_replica_on(node, call->range_id);
     if (!replica) return; /* removed in the turn that served it */
     if (sim->rules->takes_requests) sim_rules_permitted(sim, node, replica, call, reply);
-    if (call->keys.len > 0) sim_rules_order_get(sim, node, replica, call, reply);
+    if (call->keys.len > 0 && (!call->of_follower || sim->rules->takes_requests))
+        sim_rules_order_get(sim, node, replica, call, reply);
     if (call->makes_snapshot && range_store_role(node->store) != CLUSTER_STANDBY)
         sim_rules_order_snapshot(sim, node, call, reply);
     if (reply->dated && !reply->is_part)
