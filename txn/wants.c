@@ -51,13 +51,13 @@ static bool want_interval(const struct txn_wants *wants, const struct txn_guard 
 }
 
 /* A key that is known to be unchanged may be written before its command's turn. A lone command then
- * leaves its guard to a walk. A group cannot, so it needs the row. */
+ * leaves its guard to a walk. A group cannot, so it needs the row, unless its turn has come. */
 static bool want_guarded_key(const struct txn_wants *wants, const struct txn_guard *guard) {
     const struct txn_part *part = wants->eval->command->part;
-    const bool is_group = part && part->members > 0;
+    const bool is_later_group = wants->is_ahead && part && part->members > 0;
     const bool needs_no_row = !wants->eval->span->rules.charges_guards &&
                               (guard->kind == TXN_GUARD_ANCHOR ||
-                               (!is_group && txn_is_known_unchanged(wants->eval, guard)));
+                               (!is_later_group && txn_is_known_unchanged(wants->eval, guard)));
     return needs_no_row || want(wants, TXN_WANT_NEWEST, guard->key);
 }
 
@@ -111,7 +111,7 @@ void txn_each_want(struct txn_apply *apply, const struct txn_span *span,
                    void *ctx) {
     struct txn_evaluation eval = {.apply = apply, .span = span, .command = command, .arena = arena};
     apply->overlay.span = span;
-    want_all(&(struct txn_wants){.eval = &eval, .each = each, .ctx = ctx});
+    want_all(&(struct txn_wants){.eval = &eval, .each = each, .ctx = ctx, .is_ahead = true});
     apply->overlay.span = NULL;
 }
 

@@ -41,6 +41,7 @@ struct txn_wants {
     const struct txn_evaluation *eval; /* without an outcome */
     txn_want_fn *each;
     void *ctx;
+    bool is_ahead; /* others may be applied before the command is */
 };
 /* Its records, and what its locks need to become versions. False: no more are asked for. */
 bool txn_part_wants(const struct txn_wants *wants);
