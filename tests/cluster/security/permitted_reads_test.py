@@ -43,9 +43,13 @@ def refusal(action):
 
 
 def until_permitted(read):
-    """Returns the first answer that a node has given under a permit."""
+    """Returns the answer of a burst of reads that a permit has served. A permit ends in a pause."""
+    def burst():
+        first, *others = [read() for _ in range(20)]
+        assert all(other == first for other in others)
+        return permitted.so_far() and first
     permitted = Growth(PERMITTED, *c.nodes)
-    return wait_until("a permit answers", lambda: (found := read()) and permitted.so_far() and found)
+    return wait_until("a permit answers", burst)
 
 
 def add_user(name, prefix):
