@@ -76,6 +76,7 @@ static bool get(struct visit *visit, struct range_permit *permit,
                 const struct range_request *request, struct range_reply *reply) {
     const struct range_replica *replica = permit->replica;
     struct range_tally tally = {0};
+    ASSERT_CMP(request->key_count, >, 0);
     if (request->key_count > visit->steps_max) return false;
     reply->rows = ARENA_NEW_ARRAY(&visit->arena, struct range_row, request->key_count);
     visit->steps += request->key_count;

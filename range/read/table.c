@@ -109,7 +109,7 @@ void range_table_fill_page(struct range_table *table, const struct range_table_p
     const struct range_row absent = {.absent_ts = page->ts};
     const struct range_row *first = NULL;
     if (page->count > 0) first = &page->rows[page->reverse ? page->count - 1 : 0];
-    const bool begins_with_row = first && slice_equal(first->key, page->start);
+    const bool begins_with_row = page->count > 0 && slice_equal(first->key, page->start);
     struct range_table_entry *last = put_row(table, range_table_floor(table, page->start),
                                              page->start, begins_with_row ? first : &absent);
     for (uint32_t i = begins_with_row; i < page->count; i++) {
