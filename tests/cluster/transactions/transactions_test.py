@@ -135,8 +135,10 @@ class Stream(unittest.TestCase):
         self.assertEqual((get(b"a/retry"), get(b"z/retry")), (b"17", b"3"))
 
     def test_reads_of_several_ranges_are_one_cut_unless_asked_otherwise(self):
+        """A whole batch names its cut only when it is asked for a snapshot."""
         for per_range in (False, True):
-            batch = kv.BatchGetRequest(keys=[b"a", b"z"], per_range=per_range)
+            mode = kv.READ_MODE_LINEARIZABLE if per_range else kv.READ_MODE_SNAPSHOT
+            batch = kv.BatchGetRequest(keys=[b"a", b"z"], per_range=per_range, mode=mode)
             scan = kv.ScanRequest(start=b"l", end=b"n", per_range=per_range)
             self.assertEqual(store.BatchGet(batch, timeout=30).as_of == 0, per_range)
             self.assertEqual(store.Scan(scan, timeout=30).as_of == 0, per_range)
