@@ -86,20 +86,15 @@ void range_permit_tick(struct range_worker *worker);
 
 /* ---- read.c ---- */
 
-/* True when the read was answered at once. */
-bool range_read_try_lease(struct range_replica *replica, struct range_client *client,
-                          const struct range_request *request);
+/* False: the read would have to wait, for the log, a lease, a lock or its turn. */
+bool range_read_serve_at_once(struct range_replica *replica, struct range_client *client,
+                              const struct range_request *request);
 /* Whether the replica shows all that was written to the request's keys until max_age_ms ago. It
  * compares what it has applied with the clock of this node, so it errs by as much as that one and
  * placement's differ; and of a range that is not written to it knows nothing. */
 bool range_read_is_fresh(const struct range_replica *replica, const struct range_request *request);
 /* The metric leaves out the servers' own searches for leases and transfers that have run out. */
 void range_read_count_stale(const struct range_request *request);
-bool range_read_try_stale(struct range_replica *replica, struct range_client *client,
-                          const struct range_request *request);
-/* The read names a timestamp; that one is served now, if that is possible without waiting. */
-bool range_read_serve_at(struct range_replica *replica, struct range_client *client,
-                         const struct range_request *request);
 void range_read_serve(struct range_worker *worker);
 
 /* ---- read_at.c ---- */

@@ -424,7 +424,7 @@ static void admit_read(struct admission *call) {
         return;
     }
     if (call->request.read_mode == RANGE_READ_AT) {
-        if (range_read_serve_at(call->replica, call->client, &call->request)) return;
+        if (range_read_serve_at_once(call->replica, call->client, &call->request)) return;
         if (check_room(call)) range_read_at_enqueue(make_pending_read(call), call->request.at);
         return;
     }
@@ -435,8 +435,10 @@ static void admit_read(struct admission *call) {
             range_read_behind_writes(make_pending_read(call), flight == RANGE_FLIGHT_ASKED);
         return;
     }
-    if (range_read_try_lease(call->replica, call->client, &call->request)) return;
-    if (check_room(call)) range_read_enqueue(make_pending_read(call));
+    if (range_read_serve_at_once(call->replica, call->client, &call->request))
+        metric_add(&metric_range_reads_leased_total, 1);
+    else if (check_room(call))
+        range_read_enqueue(make_pending_read(call));
 }
 
 /* One that is to be fresher than this replica is is the leader's, like any other. */
@@ -454,10 +456,11 @@ static void admit_stale_read(struct admission *call, bool is_behind) {
         return;
     }
     if (!check_span(call) || !check_read(call)) return;
-    if (!is_behind && range_read_try_stale(call->replica, call->client, &call->request)) return;
-    if (!check_room(call)) return;
+    if (is_behind || !range_read_serve_at_once(call->replica, call->client, &call->request)) {
+        if (!check_room(call)) return;
+        range_read_enqueue_stale(make_pending_read(call));
+    }
     range_read_count_stale(&call->request);
-    range_read_enqueue_stale(make_pending_read(call));
 }
 
 /* A snapshot needs no leader where its timestamp is applied. */
@@ -465,7 +468,7 @@ static void admit_follower_read(struct admission *call) {
     if (!check_span(call) || !check_frozen(call) || !check_recovered(call) || !check_read(call))
         return;
     bool snapshot = call->request.read_mode == RANGE_READ_AT;
-    if (snapshot && range_read_serve_at(call->replica, call->client, &call->request)) return;
+    if (snapshot && range_read_serve_at_once(call->replica, call->client, &call->request)) return;
     if (snapshot || !range_read_follower_may_ask(call->replica))
         range_refuse_not_leader(call->replica, call->client, call->request.call_id);
     else if (check_room(call))
