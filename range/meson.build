@@ -109,6 +109,7 @@ range_sources = files(
   'read/intervals.c',
   'read/keep.c',
   'read/legs.c',
+  'read/neighbours.c',
   'read/page.c',
   'read/permit.c',
   'read/permit_use.c',

@@ -20,6 +20,8 @@ void range_cache_loan_tick(struct range_worker *worker);
 /* `is_lent`: all of that is its own from the start. */
 struct range_row_room *range_row_room_new(uint64_t most_bytes, bool is_lent);
 void range_row_room_free(struct range_row_room *room);
+/* Whether nothing would have to make way for a row. */
+bool range_row_room_has_plenty(const struct range_row_room *room);
 /* A read has missed the key. Returns whether its row is worth keeping. */
 bool range_row_room_wants(struct range_row_room *room, struct slice key);
 /* Whether so much more fits now. Only the second also asks for room, for the next time. */

@@ -16,9 +16,10 @@
 #define MARKS_MIN 64U
 #define MARK_SHIFT 48U
 #define PLENTY_SHARE 4U /* the block cache has room to spare while more than this is free */
-#define SHORT_SHARE 32U /* while rows want to enter, the tables keep this part of their most free \
-                         */
-#define ENTRY_SHARE 8U  /* no row or page takes more than this part of it */
+#define SHORT_SHARE                                                                              \
+    32U                /* while rows want to enter, the tables keep this part of their most free \
+                        */
+#define ENTRY_SHARE 8U /* no row or page takes more than this part of it */
 
 struct range_row_room {
     _Atomic uint64_t used_bytes;
@@ -50,8 +51,12 @@ void range_row_room_free(struct range_row_room *room) {
 
 /* ---- for the tables ---- */
 
+bool range_row_room_has_plenty(const struct range_row_room *room) {
+    return atomic_load_explicit(&room->has_plenty, memory_order_relaxed);
+}
+
 bool range_row_room_wants(struct range_row_room *room, struct slice key) {
-    if (atomic_load_explicit(&room->has_plenty, memory_order_relaxed)) return true;
+    if (range_row_room_has_plenty(room)) return true;
     const uint64_t hash = bytesmap_hash(key);
     const uint16_t mark = (uint16_t)(hash >> MARK_SHIFT) | 1U;
     _Atomic uint16_t *place = &room->marks[hash % room->mark_count];

@@ -164,6 +164,7 @@ struct range_worker_reads {
     struct list_node permits, ended; /* struct range_permit; the first in the order of eviction */
     struct list_node valid;          /* the permits that may have readers */
     uint64_t entry_count;            /* of all their tables */
+    uint32_t neighbour_reads;        /* in the disk pool (neighbours.c) */
     uint64_t hand_owed;              /* steps of eviction, in parts of one (keep.c) */
 };
 

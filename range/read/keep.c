@@ -66,23 +66,24 @@ static void end_fill(struct range_permit *permit) {
     settle_bytes(worker, permit);
 }
 
-void range_keep_row(struct range_replica *replica, const struct range_fill_basis *basis,
+bool range_keep_row(struct range_replica *replica, const struct range_fill_basis *basis,
                     struct slice key, const struct range_row *row) {
     if (!may_fill(replica, basis) || txn_key_is_reserved(key) ||
         !range_descriptor_contains(&replica->descriptor, key))
-        return;
+        return false;
     struct range_row_room *room = replica->worker->store->row_room;
     if (!range_row_room_wants(room, key) ||
         !range_row_room_has(room, range_table_entry_bytes(key.len, row->value.len)))
-        return;
+        return false;
     uint8_t behind[TXN_KEY_BYTES_MAX + 1];
     ASSERT_CMP(key.len, <, sizeof(behind));
     memcpy(behind, key.data, key.len);
     behind[key.len] = 0;
-    if (!is_unwritten(replica, basis, key, slice_make(behind, key.len + 1))) return;
+    if (!is_unwritten(replica, basis, key, slice_make(behind, key.len + 1))) return false;
     struct range_permit *permit = begin_fill(replica);
     range_table_fill_key(&permit->table, key, row);
     end_fill(permit);
+    return true;
 }
 
 /* It wants a page if it wants most of its rows. The bounds stand for a page without any. */

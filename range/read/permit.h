@@ -90,8 +90,8 @@ struct range_fill_basis {
 
 /* In the turn in which the engine, or its snapshot, is read at `at`. */
 struct range_fill_basis range_keep_basis(const struct range_replica *replica, uint64_t at);
-/* These offer what the engine has shown to the table. `replica` may be NULL. */
-void range_keep_row(struct range_replica *replica, const struct range_fill_basis *basis,
+/* These offer what the engine has shown to the table. `replica` may be NULL. True: it is kept. */
+bool range_keep_row(struct range_replica *replica, const struct range_fill_basis *basis,
                     struct slice key, const struct range_row *row);
 void range_keep_page(struct range_replica *replica, const struct range_fill_basis *basis,
                      const struct range_scan *scan, const struct range_reply *page);
@@ -100,5 +100,10 @@ void range_keep_note_reads(struct range_permit *permit, uint64_t reads);
 /* Within a round: the key has got this version. */
 void range_keep_write(struct range_permit *permit, struct slice key,
                       const struct mvcc_version *version);
+
+/* ---- neighbours.c ---- */
+
+/* A get has brought this key into the table. */
+void range_neighbours_read(struct range_replica *replica, struct slice key, size_t value_len);
 
 #endif

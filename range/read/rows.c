@@ -59,6 +59,12 @@ void range_rows_count_page(struct range_replica *replica, const struct range_sca
     if (replica && scan->is_load) range_work_scan(replica, scan->start, page, steps);
 }
 
+static void keep_missed(struct range_replica *replica, const struct range_fill_basis *basis,
+                        struct slice key, const struct range_row *row) {
+    if (range_keep_row(replica, basis, key, row))
+        range_neighbours_read(replica, key, row->value.len);
+}
+
 /* ---- in the disk pool ---- */
 
 struct wanted_key {
@@ -114,8 +120,7 @@ static void send_get(struct range_disk_read *base, struct range_replica *replica
     range_renewals_show(base->job.worker, served, keys, reply);
     range_slow_read_reply(base, replica);
     for (uint32_t i = 0; i < reply->row_count; i++)
-        if (!get->keys[i].was_known)
-            range_keep_row(served, &get->basis, keys[i], &get->keys[i].row);
+        if (!get->keys[i].was_known) keep_missed(served, &get->basis, keys[i], &get->keys[i].row);
 }
 
 static void free_get(struct range_disk_read *base) {
@@ -329,7 +334,7 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
     range_client_reply(worker, client, reply);
     const struct range_fill_basis basis = basis_of(replica, get);
     for (uint32_t i = 0; i < found.count; i++)
-        if (!found.was_known[i]) range_keep_row(replica, &basis, get->keys[i], &found.rows[i]);
+        if (!found.was_known[i]) keep_missed(replica, &basis, get->keys[i], &found.rows[i]);
     return found.count;
 }
 

@@ -58,6 +58,14 @@ void memory_engine_set_cache(struct storage_engine *base, uint32_t cold_per_mill
     memory_unlock(engine);
 }
 
+void memory_engine_make_cache_roomy(struct storage_engine *base) {
+    checked(base)->cache.is_roomy = true;
+}
+
+static struct storage_cache_use memory_cache_use(struct storage_engine *base) {
+    return (struct storage_cache_use){.capacity_bytes = checked(base)->cache.is_roomy << 30};
+}
+
 static void memory_empty_cache(struct storage_engine *base) {
     struct memory_engine *engine = checked(base);
     memory_lock(engine);
@@ -292,6 +300,7 @@ static const struct storage_ops memory_engine_ops = {
     .snapshot_cache_only = memory_snapshot_cache_only,
     .snapshot_free = memory_snapshot_free,
     .empty_cache = memory_empty_cache,
+    .cache_use = memory_cache_use,
     .iterator_new = memory_iterator_new,
     .iterator_free = memory_iterator_free,
     .iterator_seek_first = memory_iterator_seek_first,

@@ -24,6 +24,8 @@ uint64_t memory_engine_syncs_with_rows(struct storage_engine *engine);
  * `slots` rows keeps those that were read from there. At first no row is on disk alone. */
 void memory_engine_set_cache(struct storage_engine *engine, uint32_t cold_per_mille,
                              uint32_t slots);
+/* From now on, storage_cache_use reports a large cache that is empty. */
+void memory_engine_make_cache_roomy(struct storage_engine *engine);
 /* How many reads of the family have waited for the disk so far. */
 uint64_t memory_engine_disk_reads(struct storage_engine *engine, enum storage_family family);
 /* How often storage_empty_cache was called. */

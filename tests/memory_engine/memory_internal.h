@@ -37,6 +37,7 @@ struct memory_forgetting {
 /* memory_engine_set_cache */
 struct memory_cache {
     uint32_t cold_per_mille, slots;
+    bool is_roomy;
     uint64_t rows[MEMORY_ENGINE_CACHE_SLOTS_MAX]; /* their hashes */
     uint64_t disk_reads[STORAGE_FAMILY_COUNT];
     uint64_t emptyings;

@@ -212,6 +212,31 @@ Test(range_permit, a_read_from_the_disk_fills_nothing_that_was_written_meanwhile
     cr_assert_str_eq(solo_value("c"), "new");
 }
 
+/* The first key that is asked for makes the room look for plenty. */
+static void start_with_plenty(void) {
+    solo.config.newest_rows_bytes = 16U << 20;
+    solo_start();
+    memory_engine_make_cache_roomy(solo.engine);
+    solo_write(solo_put_many('c', 200, "old"));
+    learn(get_of("a"));
+    solo_run_us(2 * SOLO_TICK_US);
+}
+
+Test(range_permit, while_memory_is_plentiful_a_miss_brings_in_its_neighbours) {
+    start_with_plenty();
+    solo_ask(get_of(solo_key('c', 100)));
+    expect_at_once(solo_key('c', 150), "old");
+    cr_assert(!is_answered_at_once(get_of(solo_key('c', 190))));
+}
+
+Test(range_permit, neighbours_end_before_a_lock) {
+    start_with_plenty();
+    solo_write(solo_lock(solo_key('c', 110)));
+    solo_ask(get_of(solo_key('c', 100)));
+    expect_at_once(solo_key('c', 109), "old");
+    cr_assert(!is_answered_at_once(get_of(solo_key('c', 111))));
+}
+
 Test(range_permit, one_pass_over_all_data_evicts_no_row_in_use) {
     start_with_table();
     solo_write(solo_put_many('c', 2000, solo_text('v', 200)));

@@ -12,7 +12,9 @@ void sim_disk_threads_open(struct sim_node *node) {
     static const uint32_t cold_per_mille[] = {5, 30, 200, 1000};
     static const uint32_t cache_slots[] = {0, 8, MEMORY_ENGINE_CACHE_SLOTS_MAX};
     struct sim *sim = node->host.sim;
-    if (checksum64_seeded(SLICE_EMPTY, sim->options.seed) % 2 == 0) return;
+    const uint64_t choice = checksum64_seeded(SLICE_EMPTY, sim->options.seed);
+    if (choice % 3 == 0) memory_engine_make_cache_roomy(node->host.engine);
+    if (choice % 2 == 0) return;
     uint32_t cold = cold_per_mille[prng_below(&sim->prng, 4)];
     memory_engine_set_cache(node->host.engine, cold, cache_slots[prng_below(&sim->prng, 3)]);
 }
