@@ -308,7 +308,8 @@ static bool check_steps(struct lease_call *call, struct lease_steps given, const
                               "itself");
             return false;
         }
-        if (traits->operand == TXN_OPERAND_NUMBER) { /* nor for such an operand */
+        if (traits->operand == TXN_OPERAND_NUMBER ||
+            traits->operand == TXN_OPERAND_END) { /* nor for such an operand */
             buf_printf(error, "%s cannot be a step of a hold; pass it to the confirmation itself",
                        traits->name);
             return false;

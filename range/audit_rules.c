@@ -25,12 +25,24 @@ static const struct access_row *rule_of(struct access_rows rules, struct slice k
     return NULL;
 }
 
+static bool audit_clear(const struct range_auditor *auditor, const struct txn_op *clear) {
+    for (size_t i = 0; i < auditor->rules.count; i++) {
+        const struct access_row *rule = &auditor->rules.items[i];
+        if (range_span_overlaps_rule(clear->key, clear->value, rule) &&
+            !range_audit_rule(auditor, rule, "clear", clear->key))
+            return false;
+    }
+    return true;
+}
+
 bool range_audit_command(const struct range_auditor *auditor, const struct txn_command *command) {
     if (auditor->rules.count == 0 || txn_is_status_probe(command)) return true;
     bool has_room = false; /* asked once, so that no command is too large for the log */
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
-        if (range_op_appends(op) || txn_key_is_reserved(op->key)) continue;
+        if (op->kind == TXN_OP_CLEAR && !audit_clear(auditor, op)) return false;
+        if (op->kind == TXN_OP_CLEAR || range_op_appends(op) || txn_key_is_reserved(op->key))
+            continue;
         if (op->is_bookkeeping && !range_protected_is_audited(auditor->protected_prefix, op))
             continue;
         const struct access_row *rule = rule_of(auditor->rules, op->key);

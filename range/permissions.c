@@ -109,6 +109,10 @@ static bool is_inserting_step(const struct txn_command *command, const struct tx
 /* The outcome of an insert or an add, even of one in escrow, tells about the value. */
 static bool permits_op(struct range_permission_check *check, const struct txn_command *command,
                        const struct txn_op *op) {
+    if (op->kind == TXN_OP_CLEAR) /* a permission up to the last key has no end */
+        return range_permits_span(check, ACCESS_WRITE,
+                                  slice_equal(op->key, RANGE_LEAST_KEY) ? SLICE_EMPTY : op->key,
+                                  txn_key_is_reserved(op->value) ? SLICE_EMPTY : op->value);
     if (op->is_bookkeeping) return range_permits_key(check, ACCESS_LEDGER, op->key);
     if (!range_permits_key(check, ACCESS_WRITE, op->key)) {
         if (!access_allows_key(check->policy, check->user, ACCESS_APPEND, op->key) ||

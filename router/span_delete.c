@@ -1,13 +1,11 @@
 #include "router/span_delete.h"
 
 #include "base/assert.h"
-#include "base/numbers.h"
+#include "base/control/features.h"
 #include "router/reply_text.h"
+#include "router/span_questions.h"
+#include "txn/reserved.h"
 #include "txn/safeguards.h"
-
-/* About as many rows as a node reads in one turn. */
-#define PORTIONS_PER_SCAN 4U
-#define CAREFUL_PORTIONS 16U
 
 _Static_assert(2 * ROUTER_PORTION_KEYS_MAX <= TXN_COMMAND_PARTS_MAX &&
                    2 * ROUTER_PORTION_KEYS_MAX * (TXN_KEY_BYTES_MAX + 32) <= TXN_COMMAND_BYTES_MAX,
@@ -15,16 +13,16 @@ _Static_assert(2 * ROUTER_PORTION_KEYS_MAX <= TXN_COMMAND_PARTS_MAX &&
 
 void router_span_delete_init(struct router_span_delete *deletion,
                              const struct router_span_delete_config *config) {
-    *deletion = (struct router_span_delete){.start = buf_from_slice(config->start),
-                                            .end = buf_from_slice(config->end),
-                                            .as_of = config->as_of,
-                                            .id = {config->nonce[0], config->nonce[1]},
-                                            .portion_keys = ROUTER_PORTION_KEYS_MAX,
-                                            .has_consent = config->has_consent};
-    arena_init(&deletion->arena, 0);
-    if (!config->has_consent)
-        router_span_check_init(&deletion->check, config->protected_prefix, config->start,
-                               config->end);
+    *deletion = (struct router_span_delete){
+        .start = buf_from_slice(config->start),
+        .end = buf_from_slice(config->end),
+        .as_of = config->as_of,
+        .cleared_at = config->cleared_at,
+        .step = config->cleared_at > 0 ? ROUTER_SPAN_COUNT_BEFORE : ROUTER_SPAN_DATE,
+        .check.protected_prefix = config->protected_prefix,
+        .id = {config->nonce[0], config->nonce[1]},
+        .portion_keys = ROUTER_PORTION_KEYS_MAX,
+        .has_consent = config->has_consent};
 }
 
 void router_span_delete_done(struct router_span_delete *deletion) {
@@ -34,190 +32,155 @@ void router_span_delete_done(struct router_span_delete *deletion) {
     arena_done(&deletion->arena);
 }
 
-/* A refusal wastes the rest of a page, so pages are short while portions are refused. */
-static uint32_t page_rows(const struct router_span_delete *deletion) {
-    const bool is_smooth = deletion->portion_keys == ROUTER_PORTION_KEYS_MAX &&
-                           deletion->careful_portions == 0 && !deletion->outlived_history;
-    return deletion->portion_keys * (is_smooth ? PORTIONS_PER_SCAN : 1);
-}
-
+/* The first scan also shows that the user may read the span, before anything is deleted. */
 struct router_request router_span_delete_next(const struct router_span_delete *deletion) {
+    const struct slice start = slice_from_buf(&deletion->start);
+    const struct slice end = slice_from_buf(&deletion->end);
+    const bool dates = deletion->step == ROUTER_SPAN_DATE;
     ASSERT(!deletion->finished);
     if (deletion->check.scans) return router_span_check_next(&deletion->check);
-    if (deletion->portion.op_count > 0)
-        return (struct router_request){.op = ROUTER_WRITE, .command = &deletion->portion};
+    if (deletion->step == ROUTER_SPAN_WRITE)
+        return (struct router_request){.op = ROUTER_WRITE, .command = &deletion->write};
+    if (deletion->step == ROUTER_SPAN_COUNT_BEFORE)
+        return router_count_request(start, end, deletion->cleared_at - 1);
+    if (deletion->step == ROUTER_SPAN_COUNT_AFTER)
+        return router_count_request(deletion->counted_to,
+                                    deletion->behind.len > 0 ? deletion->behind : end,
+                                    deletion->cleared_at);
     return (struct router_request){.op = ROUTER_SCAN,
                                    .read_mode = RANGE_READ_AT,
                                    .at = RANGE_AT_NOW,
-                                   .start = slice_from_buf(&deletion->start),
-                                   .end = slice_from_buf(&deletion->end),
+                                   .start = start,
+                                   .end = end,
                                    .keys_only = true,
-                                   .row_limit = page_rows(deletion)};
+                                   .page_us = dates,
+                                   .row_limit = dates ? 1 : deletion->portion_keys};
 }
 
-size_t router_span_delete_portion_bytes(const struct router_span_delete *deletion) {
-    return deletion->arena.used_bytes;
-}
-
-/* Replicas judge it by their exact list of recent writes. A key's guard is judged by a hash, which
- * other writes hit by chance, and each such hit costs every replica a read. */
-static bool guard_interval(struct router_span_delete *deletion) {
-    struct txn_command *portion = &deletion->portion;
-    const struct slice last = portion->ops[portion->op_count - 1].key;
-    if (!deletion->page.is_blind || deletion->careful_portions > 0 || last.len >= TXN_KEY_BYTES_MAX)
-        return false;
-    struct buf end = buf_from_slice(last);
-    buf_append_byte(&end, 0);
-    portion->guards = ARENA_NEW_ARRAY(&deletion->arena, struct txn_guard, 1);
-    portion->guards[portion->guard_count++] =
-        (struct txn_guard){.kind = TXN_GUARD_UNCHANGED,
-                           .key = portion->ops[0].key,
-                           .end = arena_copy(&deletion->arena, slice_from_buf(&end)),
-                           .version = deletion->page.as_of};
-    buf_done(&end);
-    return true;
-}
-
-static void guard_each_key(struct router_span_delete *deletion) {
-    struct txn_command *portion = &deletion->portion;
-    const bool is_blind = deletion->page.is_blind;
-    portion->guards = ARENA_NEW_ARRAY(&deletion->arena, struct txn_guard, portion->op_count);
-    for (uint32_t i = 0; i < portion->op_count; i++) {
-        const struct range_row *row = &deletion->page.rows[i];
-        portion->guards[portion->guard_count++] =
-            (struct txn_guard){.kind = is_blind ? TXN_GUARD_UNCHANGED : TXN_GUARD_VERSION,
-                               .key = row->key,
-                               .version = is_blind ? deletion->page.as_of : row->version};
-    }
-}
-
-static void make_portion(struct router_span_delete *deletion) {
+static void begin_write(struct router_span_delete *deletion, uint32_t ops_max) {
     struct arena *arena = &deletion->arena;
-    const uint32_t keys = (uint32_t)min_u64(deletion->page.row_count, deletion->portion_keys);
     deletion->id[2]++;
-    deletion->portion = (struct txn_command){
+    deletion->step = ROUTER_SPAN_WRITE;
+    deletion->write = (struct txn_command){
         .request_id = arena_copy(arena, slice_make(deletion->id, sizeof(deletion->id))),
-        .ops = ARENA_NEW_ARRAY(arena, struct txn_op, keys),
-        .op_count = keys};
-    for (uint32_t i = 0; i < keys; i++)
-        deletion->portion.ops[i] = (struct txn_op){.kind = TXN_OP_DELETE,
-                                                   .has_value = deletion->page.is_blind,
-                                                   .key = deletion->page.rows[i].key};
-    if (!guard_interval(deletion)) guard_each_key(deletion);
-    if (deletion->has_consent) txn_command_consent(&deletion->portion);
+        .guards = ARENA_NEW_ARRAY(arena, struct txn_guard, ops_max + 1),
+        .ops = ARENA_NEW_ARRAY(arena, struct txn_op, ops_max + 1)};
 }
 
-/* To the page's next portion, or behind the page. */
-static void advance(struct router_span_delete *deletion) {
-    if (deletion->page.row_count > 0) {
-        buf_assign(&deletion->start, deletion->page.rows[0].key);
-        make_portion(deletion);
+static void add_op(struct router_span_delete *deletion, struct txn_op op) {
+    if (deletion->has_consent) txn_op_consent(&op);
+    deletion->write.ops[deletion->write.op_count++] = op;
+}
+
+static void note_end(struct router_span_delete *deletion, const struct router_reply *page) {
+    deletion->behind = page->more ? arena_copy(&deletion->arena, page->resume) : SLICE_EMPTY;
+}
+
+/* The keys up to `behind` are done with. */
+static void advance(struct router_span_delete *deletion, uint64_t deleted,
+                    enum router_span_step next) {
+    deletion->deleted += deleted;
+    deletion->finished = deletion->behind.len == 0;
+    if (!deletion->finished) buf_assign(&deletion->start, deletion->behind);
+    deletion->step = next;
+    arena_done(&deletion->arena);
+}
+
+static void take_date(struct router_span_delete *deletion, const struct router_reply *page) {
+    const struct slice start = slice_from_buf(&deletion->start);
+    const struct slice end = slice_from_buf(&deletion->end);
+    if (deletion->as_of == 0 || deletion->as_of > page->as_of) deletion->as_of = page->as_of;
+    if (!feature_is_on(FEATURE_CLEARS, page->cluster_version)) {
+        deletion->step = ROUTER_SPAN_FIND_PORTION;
+        if (!deletion->has_consent)
+            router_span_check_init(&deletion->check, deletion->check.protected_prefix, start, end);
         return;
     }
-    deletion->finished = deletion->page.behind.len == 0;
-    if (!deletion->finished) buf_assign(&deletion->start, deletion->page.behind);
+    struct txn_op clear = txn_clear_op(start, end);
+    clear.as_of = deletion->as_of;
+    deletion->finished = page->row_count == 0 && !page->more;
+    begin_write(deletion, 1);
+    add_op(deletion, clear);
 }
 
-static void take_page(struct router_span_delete *deletion, const struct router_reply *page) {
-    struct arena *arena = &deletion->arena;
-    if (deletion->as_of == 0 || deletion->as_of > page->as_of) deletion->as_of = page->as_of;
-    deletion->page.rows = ARENA_NEW_ARRAY(arena, struct range_row, page->row_count + 1);
-    deletion->page.row_count = 0;
-    deletion->page.as_of = page->as_of;
-    deletion->page.is_blind = !deletion->outlived_history;
-    deletion->page.behind = page->more ? arena_copy(arena, page->resume) : SLICE_EMPTY;
+static void take_count(struct router_span_delete *deletion, const struct router_reply *page) {
+    if (deletion->step == ROUTER_SPAN_COUNT_BEFORE) {
+        note_end(deletion, page);
+        deletion->counted = page->count;
+        deletion->counted_to = slice_from_buf(&deletion->start);
+        deletion->step = ROUTER_SPAN_COUNT_AFTER;
+        return;
+    }
+    deletion->counted -= page->count;
+    if (page->more)
+        deletion->counted_to = arena_copy(&deletion->arena, page->resume);
+    else
+        advance(deletion, deletion->counted, ROUTER_SPAN_COUNT_BEFORE);
+}
+
+static void take_portion(struct router_span_delete *deletion, const struct router_reply *page) {
+    struct txn_command *write = &deletion->write;
+    note_end(deletion, page);
+    begin_write(deletion, page->row_count);
     for (uint32_t i = 0; i < page->row_count; i++) {
         const struct range_row *row = &page->rows[i];
         if (row->version > deletion->as_of) continue;
-        deletion->page.rows[deletion->page.row_count++] =
-            (struct range_row){.key = arena_copy(arena, row->key), .version = row->version};
+        const struct slice key = arena_copy(&deletion->arena, row->key);
+        write->guards[write->guard_count++] =
+            (struct txn_guard){.kind = TXN_GUARD_VERSION, .key = key, .version = row->version};
+        add_op(deletion, (struct txn_op){.kind = TXN_OP_DELETE, .key = key});
     }
-    if (deletion->page.row_count > 0)
-        make_portion(deletion);
-    else
-        advance(deletion);
+    if (write->op_count == 0) advance(deletion, 0, ROUTER_SPAN_FIND_PORTION);
 }
 
-static void pass_portion(struct router_span_delete *deletion, uint32_t keys) {
-    deletion->deleted += keys;
-    deletion->portions++;
-    deletion->portion_keys += deletion->portion_keys / 8 + 1;
-    if (deletion->portion_keys > ROUTER_PORTION_KEYS_MAX)
-        deletion->portion_keys = ROUTER_PORTION_KEYS_MAX;
-    if (deletion->careful_portions > 0) deletion->careful_portions--;
-    deletion->page.rows += keys;
-    deletion->page.row_count -= keys;
-    advance(deletion);
-}
-
-/* False: it was refused for a reason that another scan does not remove. */
-static bool take_outcome(struct router_span_delete *deletion, enum txn_result result) {
-    uint32_t keys = deletion->portion.op_count;
-    deletion->portion = (struct txn_command){0};
-    if (result == TXN_DONE) {
-        pass_portion(deletion, keys);
-        return true;
+/* False: it was refused for good. A key that a guard has found changed is too new for the next
+ * scan, and large values make a portion too much work. */
+static bool take_outcome(struct router_span_delete *deletion, const struct txn_outcome *outcome) {
+    const uint32_t keys = deletion->write.op_count;
+    const bool is_too_large = outcome->result == TXN_REFUSED_WORK && keys > 1;
+    deletion->portions += outcome->result == TXN_DONE;
+    if (outcome->result == TXN_DONE && deletion->write.ops->kind == TXN_OP_CLEAR) {
+        deletion->cleared_at = outcome->commit_ts;
+        deletion->step = ROUTER_SPAN_COUNT_BEFORE;
+    } else if (outcome->result == TXN_DONE) {
+        advance(deletion, keys, ROUTER_SPAN_FIND_PORTION);
+    } else if (outcome->result == TXN_REFUSED_GUARD || is_too_large) {
+        if (is_too_large) deletion->portion_keys = keys / 2;
+        deletion->step = ROUTER_SPAN_FIND_PORTION;
+        arena_done(&deletion->arena);
+    } else {
+        return false;
     }
-    deletion->careful_portions = CAREFUL_PORTIONS;
-    /* Large values make a portion too much work. */
-    if (result == TXN_REFUSED_WORK && keys > 1) {
-        deletion->portion_keys = keys / 2;
-        return true;
-    }
-    if (result == TXN_REFUSED_TOO_OLD && !deletion->outlived_history) {
-        deletion->outlived_history = true;
-        return true;
-    }
-    return result == TXN_REFUSED_GUARD;
+    return true;
 }
 
 /* A deletion's caller never sees the request ids, so advice about them would mislead. */
-static struct router_reply without_advice(struct router_reply failure) {
+static struct router_reply failure_of(const struct router_span_delete *deletion,
+                                      const struct router_reply *reply) {
+    struct router_reply failure = *reply;
     if (failure.advice_offset > 0 && failure.advice_offset < failure.text.len)
         failure.text.len = failure.advice_offset;
     failure.advice_offset = 0;
+    if (deletion->portions > 0) failure.text = router_failure_cause(reply);
     return failure;
-}
-
-/* The check's first scan dates the deletion, so a row that it cannot see is too new to go. */
-static struct router_reply take_check(struct router_span_delete *deletion,
-                                      const struct router_reply *reply) {
-    if (reply->code != ROUTER_OK) return without_advice(*reply);
-    if (deletion->as_of == 0) deletion->as_of = reply->as_of;
-    if (router_span_check_take(&deletion->check, reply))
-        return (struct router_reply){.code = ROUTER_OK};
-    return (struct router_reply){.code = ROUTER_INVALID,
-                                 .text = slice_from_buf(&deletion->check.refusal)};
-}
-
-/* An interval counts once for each range, so a sparse portion may exceed the limit of a write. Any
- * other cause will refuse the guards on keys too. */
-static bool may_be_too_wide(const struct router_span_delete *deletion, enum router_code code) {
-    const struct txn_command *portion = &deletion->portion;
-    return code == ROUTER_INVALID && portion->guard_count > 0 && portion->guards[0].end.len > 0;
 }
 
 struct router_reply router_span_delete_take(struct router_span_delete *deletion,
                                             const struct router_reply *reply) {
-    if (deletion->check.scans) return take_check(deletion, reply);
-    if (may_be_too_wide(deletion, reply->code)) {
-        deletion->careful_portions = CAREFUL_PORTIONS;
-        deletion->portion = (struct txn_command){0};
-        arena_done(&deletion->arena);
-        return (struct router_reply){.code = ROUTER_OK};
+    struct slice refusal = SLICE_EMPTY;
+    if (reply->code != ROUTER_OK) return failure_of(deletion, reply);
+    if (deletion->check.scans) {
+        if (!router_span_check_take(&deletion->check, reply))
+            refusal = slice_from_buf(&deletion->check.refusal);
+    } else if (deletion->step == ROUTER_SPAN_DATE) {
+        take_date(deletion, reply);
+    } else if (deletion->step == ROUTER_SPAN_FIND_PORTION) {
+        take_portion(deletion, reply);
+    } else if (deletion->step != ROUTER_SPAN_WRITE) {
+        take_count(deletion, reply);
+    } else if (!take_outcome(deletion, reply->outcome)) {
+        refusal = slice_from_text(txn_result_text(reply->outcome->result));
     }
-    if (reply->code != ROUTER_OK) {
-        struct router_reply failure = without_advice(*reply);
-        if (deletion->portions > 0) failure.text = router_failure_cause(reply);
-        return failure;
-    }
-    struct router_reply taken = {.code = ROUTER_OK};
-    if (deletion->portion.op_count == 0) {
-        take_page(deletion, reply);
-    } else if (!take_outcome(deletion, reply->outcome->result)) {
-        taken.code = ROUTER_INVALID;
-        taken.text = slice_from_text(txn_result_text(reply->outcome->result));
-    }
-    if (deletion->portion.op_count == 0) arena_done(&deletion->arena);
-    return taken;
+    return (struct router_reply){.code = refusal.len > 0 ? ROUTER_INVALID : ROUTER_OK,
+                                 .text = refusal};
 }

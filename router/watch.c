@@ -70,8 +70,13 @@ void router_watch_set_with_meta(struct router_watch *watch) {
 void router_watch_set_ordered(struct router_watch *watch, size_t backlog_bytes_max) {
     ASSERT(watch->events->committed && !watch->events->exported);
     watch->ordered = true;
+    watch->transaction_bytes_max = ROUTER_WATCH_TRANSACTION_BYTES_MAX;
     watch->backlog_bytes_max =
         backlog_bytes_max > 0 ? backlog_bytes_max : ROUTER_WATCH_BACKLOG_BYTES_DEFAULT;
+}
+
+void router_watch_set_transaction_bytes_max(struct router_watch *watch, size_t bytes) {
+    watch->transaction_bytes_max = bytes;
 }
 
 void router_watch_free(struct router_watch *watch) {
@@ -100,7 +105,13 @@ static bool tell_backlog(struct router_watch *watch, uint64_t frontier) {
     if (watch->held) return false;
     struct arena arena;
     arena_init(&arena, 0);
-    struct held_batch batch = router_held_peek(&watch->backlog, frontier, &arena);
+    const bool goes_on = watch_is_amid_large(watch) && frontier < watch->horizon;
+    struct held_batch batch =
+        router_held_peek(&watch->backlog, goes_on ? watch->horizon : frontier, &arena);
+    if (goes_on && batch.through > 0) { /* The last event must come with the progress. */
+        batch.count--;
+        batch.through = 0;
+    }
     if (batch.count > 0)
         watch->held =
             !watch->events->committed(watch->ctx, batch.events, batch.count, batch.through);

@@ -33,13 +33,13 @@ struct router_watch_events {
      * more, when the watch is not held. */
     bool (*changed)(void *ctx, const struct range_event *events, uint32_t count);
     /* For an ordered watch, in place of `changed`: whole transactions, and the progress that they
-     * complete. Only a transaction beyond RANGE_REPLY_BYTES_MAX comes in parts; each part but the
+     * complete. Only a large transaction comes in parts; each part but the
      * last comes alone, with a progress of 0. False: as for `changed`. */
     bool (*committed)(void *ctx, const struct range_event *events, uint32_t count,
                       uint64_t progress);
-    /* If set, an ordered watch does not end at a transaction that is too large to hold. Its events
-     * come here as they arrive, in no order of keys, after all older ones and before all newer
-     * ones. It is complete when the progress reaches its version. False: as for `changed`. */
+    /* If set, the events of a transaction that is too large to hold come here from all ranges at
+     * once, in no order of keys, after all older ones and before all newer ones. It is complete
+     * when the progress reaches its version. False: as for `changed`. */
     bool (*part)(void *ctx, const struct range_event *events, uint32_t count);
     /* If set, it comes in place of `changed`, and the watch follows for a backup: it tells versions
      * and request records as encoded rows (range/protocol/export_message.h), each once. Only the
@@ -85,6 +85,8 @@ void router_watch_set_with_meta(struct router_watch *watch);
 /* Makes it an ordered watch, before the first turn. It holds back at most so many bytes of events;
  * 0: ROUTER_WATCH_BACKLOG_BYTES_DEFAULT. A longer history is caught up with in several passes. */
 void router_watch_set_ordered(struct router_watch *watch, size_t backlog_bytes_max);
+/* For tests, after that. A larger transaction is fetched in the order of its keys. */
+void router_watch_set_transaction_bytes_max(struct router_watch *watch, size_t bytes);
 /* No event comes any more. Not from within one. */
 void router_watch_free(struct router_watch *watch);
 /* Asks whoever is to be asked, and tells the progress. Not from within an event. */

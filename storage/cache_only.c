@@ -49,7 +49,7 @@ struct storage_engine *storage_cache_only_new(struct storage_engine *engine) {
         .close = close_view, .get = get, .get_version = get_version, .iterator_new = iterator_new};
     struct cache_only *view = MEMORY_NEW(struct cache_only);
     view->base.ops = &ops;
-    view->engine = engine;
+    view->base.viewed = view->engine = engine;
     view->latest = engine->ops->snapshot_cache_only(engine);
     *view->latest = (struct storage_snapshot){.engine = engine, .cache_only = true};
     return &view->base;

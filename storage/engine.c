@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/numbers.h"
+#include "storage/clears/clears.h"
 #include "storage/engine_impl.h"
 #include "storage/limits.h"
 
@@ -18,7 +19,10 @@ static void check_snapshot(const struct storage_engine *engine,
 }
 
 void storage_close(struct storage_engine *engine) {
-    if (engine) engine->ops->close(engine);
+    if (!engine) return;
+    struct storage_clears *clears = atomic_load(&engine->clears);
+    engine->ops->close(engine);
+    storage_clears_unref(clears);
 }
 
 struct storage_batch *storage_batch_new(struct storage_engine *engine) {
@@ -84,6 +88,7 @@ struct storage_snapshot *storage_snapshot_new(struct storage_engine *engine) {
     struct storage_snapshot *snapshot = engine->ops->snapshot_new(engine);
     snapshot->engine = engine;
     snapshot->uncached = false;
+    snapshot->clears = storage_clears_of(engine, NULL);
     return snapshot;
 }
 
@@ -108,6 +113,7 @@ struct storage_cache_use storage_cache_use(struct storage_engine *engine) {
 void storage_snapshot_free(struct storage_engine *engine, struct storage_snapshot *snapshot) {
     if (!snapshot) return;
     check_snapshot(engine, snapshot);
+    storage_clears_unref(snapshot->clears);
     engine->ops->snapshot_free(engine, snapshot);
 }
 

@@ -6,6 +6,7 @@
 #ifndef FLOTILLA_STORAGE_ENGINE_IMPL_H
 #define FLOTILLA_STORAGE_ENGINE_IMPL_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 
 #include "storage/engine.h"
@@ -21,6 +22,9 @@ struct storage_engine {
     _Atomic uint32_t read_probe_us;         /* likewise, */
     _Atomic bool read_probe_wanted;         /* after it has cleared this */
     _Atomic uint64_t read_probe_began_us;   /* of the probe under way; 0: none is */
+    struct storage_engine *viewed;          /* of a view, which has that one's clears */
+    struct storage_clears *_Atomic clears;  /* clears/clears.c */
+    pthread_mutex_t clears_lock; /* for changes, and to take a reference; begins as zeros */
 };
 
 struct storage_batch {
@@ -31,6 +35,7 @@ struct storage_snapshot {
     const struct storage_engine *engine; /* for asserting that it is used with its own engine */
     bool uncached;                       /* storage_snapshot_new_uncached */
     bool cache_only;                     /* storage_ops.snapshot_cache_only */
+    struct storage_clears *clears;       /* of its moment */
 };
 
 struct storage_iterator {

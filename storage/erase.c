@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/numbers.h"
+#include "storage/clears/clears.h"
 #include "storage/engine_impl.h"
 #include "storage/mvcc.h"
 
@@ -20,6 +21,7 @@ struct search {
     struct buf decoded; /* room for a user key */
     bool reserved;      /* the span that is being read is that of the reserved keys */
     struct storage_forget_judge judge;
+    struct storage_clears *clears;
     /* Of the user key whose versions are being read, newest first. */
     struct buf key;
     uint64_t newest_ts, previous_ts;
@@ -87,8 +89,12 @@ static void count_version(struct search *search, struct slice key, struct slice 
     search->previous_ts = mvcc_version_of(key);
     if (newest) {
         buf_assign(&search->key, user_key);
-        search->newest_ts = search->previous_ts;
-        search->deleted = mvcc_row_is_deletion(value);
+        const uint64_t cleared_ts = mvcc_row_is_deletion(value)
+                                        ? 0
+                                        : storage_clears_deletion(search->clears, user_key,
+                                                                  search->previous_ts, MVCC_TS_MAX);
+        search->newest_ts = max_u64(search->previous_ts, cleared_ts);
+        search->deleted = mvcc_row_is_deletion(value) || cleared_ts > 0;
     }
     const bool opaque = search->reserved && is_opaque(search, key, value);
     if (search->reserved && !opaque && !has_prefix_anywhere(search, key, value)) return;
@@ -126,7 +132,12 @@ static void count_record(struct search *search, struct slice key, struct slice v
 
 /* The row of a transaction's part also holds other keys than its own, and their values. */
 static void count_lock(struct search *search, struct slice key, struct slice value) {
-    if (has_prefix_anywhere(search, key, value)) search->result->counts[STORAGE_ERASE_LOCKS]++;
+    struct storage_clear clear;
+    if (!storage_clear_decode(key, value, &clear))
+        search->result->counts[STORAGE_ERASE_LOCKS] += has_prefix_anywhere(search, key, value);
+    else if (contains(key, slice_from_buf(&search->escaped)) ||
+             contains(value, slice_from_buf(&search->escaped)))
+        search->result->counts[judge_history(search, clear.ts)]++;
 }
 
 static enum status read_span(struct search *search, const struct storage_span *span, row_fn *row) {
@@ -168,7 +179,8 @@ static enum status count_rows(const struct storage_erase_host *host,
                             .map = host->map,
                             .erasure = erasure,
                             .stopping = host->stopping,
-                            .result = result};
+                            .result = result,
+                            .clears = storage_clears_of(host->engine, NULL)};
     mvcc_encode_key(&search.escaped, erasure->prefix);
     search.escaped.len -= KEY_END_BYTES;
     /* In the order in which data moves: from a lock to a version, and from its note to a record. */
@@ -176,6 +188,7 @@ static enum status count_rows(const struct storage_erase_host *host,
         read_span(&search, &(struct storage_span){.family = STORAGE_LOCK}, count_lock);
     if (status == STATUS_OK) status = read_family(&search, STORAGE_DATA, count_version);
     if (status == STATUS_OK) status = read_family(&search, STORAGE_META, count_record);
+    storage_clears_unref(search.clears);
     buf_done(&search.escaped);
     buf_done(&search.decoded);
     buf_done(&search.key);

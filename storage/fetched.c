@@ -397,6 +397,7 @@ size_t storage_fetched_bytes(const struct storage_fetched *fetched) {
 }
 
 struct storage_engine *storage_fetched_recorder(struct storage_fetched *fetched) {
+    fetched->recorder.viewed = fetched->engine;
     return &fetched->recorder;
 }
 
@@ -408,6 +409,6 @@ struct storage_engine *storage_fetched_player(struct storage_fetched *fetched,
     player->base.ops = &ops;
     player->base.short_keys_allowed = atomic_load(&fetched->engine->short_keys_allowed);
     player->fetched = fetched;
-    player->source = source;
+    player->base.viewed = player->source = source;
     return &player->base;
 }

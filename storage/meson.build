@@ -2,6 +2,9 @@
 # programs that keep data on disk link.
 storage_sources = files(
   'cache_only.c',
+  'clears/clears.c',
+  'clears/iterator.c',
+  'clears/set.c',
   'disk_space.c',
   'engine.c',
   'erase.c',

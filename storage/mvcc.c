@@ -5,6 +5,7 @@
 #include "base/codec.h"
 #include "base/containers/padded.h"
 #include "base/memory.h"
+#include "storage/clears/clears.h"
 #include "storage/limits.h"
 #include "storage/mvcc_format.h"
 
@@ -60,11 +61,15 @@ enum status mvcc_decode_key(struct slice *in_out, struct buf *ret_user_key) {
     return STATUS_OK;
 }
 
-void mvcc_encode_version_key(struct buf *out, struct slice user_key, uint64_t commit_ts) {
-    mvcc_encode_key(out, user_key);
+void mvcc_append_version(struct buf *out, uint64_t commit_ts) {
     buf_reserve(out, MVCC_VERSION_BYTES);
     encode_version(out->data + out->len, commit_ts);
     out->len += MVCC_VERSION_BYTES;
+}
+
+void mvcc_encode_version_key(struct buf *out, struct slice user_key, uint64_t commit_ts) {
+    mvcc_encode_key(out, user_key);
+    mvcc_append_version(out, commit_ts);
 }
 
 enum status mvcc_decode_version_key(struct slice key, struct buf *ret_user_key,
@@ -258,6 +263,25 @@ bool mvcc_expiring_record(struct slice meta_key, struct slice value,
     return !in.failed;
 }
 
+struct storage_iterator *mvcc_iterator_new(const struct mvcc_reader *reader, struct slice begin,
+                                           struct slice end) {
+    return storage_iterator_with_clears(
+        storage_iterator_new(reader->engine, reader->snapshot, STORAGE_DATA, begin, end),
+        &(struct storage_span){STORAGE_DATA, begin, end},
+        storage_clears_of(reader->engine, reader->snapshot));
+}
+
+static void mind_clears(const struct mvcc_reader *reader, struct slice encoded_key,
+                        uint64_t read_ts, struct mvcc_version *version) {
+    struct storage_clears *clears = storage_clears_of(reader->engine, reader->snapshot);
+    if (!clears) return;
+    const uint64_t ts =
+        storage_clears_deletion(clears, encoded_key, version->commit_ts, MVCC_TS_MAX);
+    if (ts > 0 && ts <= read_ts)
+        *version = (struct mvcc_version){.commit_ts = ts, .kind = MVCC_DELETE};
+    storage_clears_unref(clears);
+}
+
 struct get_ctx {
     struct buf *value_out;
     struct mvcc_version version;
@@ -280,8 +304,11 @@ enum status mvcc_get(const struct mvcc_reader *reader, struct slice user_key, ui
     struct get_ctx get = {.value_out = value_out};
     enum status status = storage_get_version(reader->engine, reader->snapshot,
                                              version_key_slice(&key), on_version, &get);
-    version_key_done(&key);
     if (status == STATUS_OK) status = get.status;
+    if (status == STATUS_OK && get.version.kind == MVCC_PUT)
+        mind_clears(reader, slice_make(key.data, key.len - MVCC_VERSION_BYTES), read_ts,
+                    &get.version);
+    version_key_done(&key);
     if (status == STATUS_OK) *ret_version = get.version;
     return status;
 }

@@ -50,6 +50,7 @@ enum mvcc_kind { MVCC_PUT = 1, MVCC_DELETE = 2 };
 void mvcc_encode_key(struct buf *out, struct slice user_key); /* appends enc(user key) */
 /* Reads one enc(...) off the front; replaces `ret_user_key`. CORRUPTION. */
 enum status mvcc_decode_key(struct slice *in_out, struct buf *ret_user_key) MUST_CHECK;
+void mvcc_append_version(struct buf *out, uint64_t commit_ts); /* to an enc(user key) */
 void mvcc_encode_version_key(struct buf *out, struct slice user_key, uint64_t commit_ts);
 enum status mvcc_decode_version_key(struct slice key, struct buf *ret_user_key,
                                     uint64_t *ret_commit_ts) MUST_CHECK;
@@ -104,6 +105,11 @@ struct mvcc_reader {
     const struct storage_snapshot *snapshot; /* NULL: latest */
 };
 
+/* The rows of a span of `data`, among them the deletions that clears stand for (clears/clears.h).
+ * Every read below sees those. */
+struct storage_iterator *mvcc_iterator_new(const struct mvcc_reader *reader, struct slice begin,
+                                           struct slice end);
+
 /* Newest version at or below read_ts, tombstones included; the version's value is borrowed from
  * `value_out`, which is replaced and may be reused from call to call. NOT_FOUND: the key has no
  * version that old. */
@@ -118,6 +124,7 @@ enum status mvcc_oldest_note(const struct mvcc_reader *reader, struct slice user
 
 /* The newest version (put or delete) of each key of [start, end) in order. At most one seek and
  * three steps a key, however many versions lie under it, and at most one large old version in all.
+ * After a deletion, it may leave out keys whose deletions are no newer.
  * The callback returns false to stop; slices are valid during the callback only. */
 typedef bool mvcc_newest_fn(void *ctx, struct slice user_key, const struct mvcc_version *newest);
 enum status mvcc_each_newest(const struct mvcc_reader *reader, struct slice start, struct slice end,

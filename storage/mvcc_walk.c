@@ -2,6 +2,7 @@
 #include "storage/mvcc.h"
 
 #include "base/assert.h"
+#include "storage/clears/clears.h"
 #include "storage/limits.h"
 #include "storage/mvcc_format.h"
 
@@ -12,6 +13,8 @@
 #define VERSIONS_BEFORE_SEEK 3u
 /* Of mvcc_get_neighbours, whose keys are cold: a seek then searches every level. */
 #define NEIGHBOUR_STEPS_MAX 16U
+/* A scan does not count the keys of a vacant clear. They are worth remembering, like so many. */
+#define VACANT_KEYS 1024U
 
 /* ---- walking over keys and their versions ---- */
 
@@ -32,8 +35,7 @@ static void walk_init(struct walk *walk, const struct mvcc_reader *reader, struc
     *walk = (struct walk){0};
     struct buf begin = {0}, limit = {0};
     mvcc_span_bounds(STORAGE_DATA, start, end, &begin, &limit);
-    walk->iterator = storage_iterator_new(reader->engine, reader->snapshot, STORAGE_DATA,
-                                          slice_from_buf(&begin), slice_from_buf(&limit));
+    walk->iterator = mvcc_iterator_new(reader, slice_from_buf(&begin), slice_from_buf(&limit));
     buf_done(&begin);
     buf_done(&limit);
 }
@@ -142,6 +144,11 @@ static void walk_past_key(struct walk *walk) {
     }
 }
 
+/* A vacant clear up to `ts` that has the remembered key; NULL: there is none. */
+static const struct storage_clear *walk_vacant(const struct walk *walk, uint64_t ts) {
+    return storage_iterator_vacant(walk->iterator, slice_from_buf(&walk->prefix), ts);
+}
+
 enum status mvcc_oldest_note(const struct mvcc_reader *reader, struct slice user_key,
                              struct buf *ret_note, size_t *ret_row_bytes) {
     struct buf begin = {0}, limit = {0};
@@ -206,7 +213,10 @@ enum status mvcc_each_newest(const struct mvcc_reader *reader, struct slice star
         walk.status = decode_record(walk.value, &version);
         if (walk.status != STATUS_OK) break;
         if (!newest(ctx, slice_from_buf(&user_key), &version)) break;
-        if (may_step && keys > KEYS_BEFORE_STEPS)
+        const struct storage_clear *vacant = walk_vacant(&walk, version.commit_ts);
+        if (vacant)
+            walk_seek(&walk, vacant->end);
+        else if (may_step && keys > KEYS_BEFORE_STEPS)
             may_step = walk_past_small_versions(&walk);
         else
             walk_seek_behind_key(&walk); /* newest versions come first */
@@ -329,6 +339,16 @@ static void end_run(struct row_sink *sink) {
     sink->run.follows_key = true;
 }
 
+/* The remembered key is deleted. Returns the clear that the scan may pass as a whole, or NULL. */
+static const struct storage_clear *extend_run_by_clear(const struct walk *walk, uint64_t read_ts,
+                                                       struct scan_run *run) {
+    const struct storage_clear *vacant = walk_vacant(walk, read_ts);
+    if (!vacant || run->keys == 0) return vacant;
+    run->keys += VACANT_KEYS;
+    if (vacant->ts > run->newest_ts) run->newest_ts = vacant->ts;
+    return vacant;
+}
+
 static void scan_forward(struct walk *walk, uint64_t read_ts, struct row_sink *sink) {
     walk_seek_first(walk);
     while (walk_on_version(walk)) {
@@ -339,10 +359,17 @@ static void scan_forward(struct walk *walk, uint64_t read_ts, struct row_sink *s
             return;
         }
         const uint64_t newest_ts = walk_commit_ts(walk);
-        if (newest_ts <= read_ts && mvcc_row_is_deletion(walk->value))
+        const struct storage_clear *vacant = NULL;
+        if (newest_ts <= read_ts && mvcc_row_is_deletion(walk->value)) {
             extend_run(walk, sink, newest_ts);
-        else
+            vacant = extend_run_by_clear(walk, read_ts, &sink->run);
+        } else {
             end_run(sink);
+        }
+        if (vacant) {
+            walk_seek(walk, vacant->end);
+            continue;
+        }
         walk_down_to(walk, read_ts);
         if (!walk_on_same_key(walk)) continue;
         if (!emit(walk, sink, walk_commit_ts(walk), walk->value)) return;
@@ -396,11 +423,17 @@ static void scan_backward(struct walk *walk, uint64_t read_ts, struct row_sink *
         walk_remember_key(walk);
         const bool found = walk_back_over_key(walk, read_ts, &seen);
         const struct slice record = slice_from_buf(&seen.record);
-        if (found && seen.is_newest && mvcc_row_is_deletion(record))
+        const struct storage_clear *vacant = NULL;
+        if (found && seen.is_newest && mvcc_row_is_deletion(record)) {
             extend_run(walk, sink, seen.commit_ts);
-        else
+            vacant = extend_run_by_clear(walk, read_ts, &sink->run);
+        } else {
             end_run(sink);
+        }
         if (found && !emit(walk, sink, seen.commit_ts, record)) break;
+        if (!vacant || !walk_on_version(walk)) continue;
+        storage_iterator_seek_for_prev(walk->iterator, vacant->begin);
+        walk_moved(walk, MVCC_SEEK_STEPS);
     }
     buf_done(&seen.record);
 }

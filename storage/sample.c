@@ -449,8 +449,7 @@ enum status storage_sample(const struct mvcc_reader *reader, const struct storag
     buf_clear(ret_resume);
     mvcc_span_bounds(STORAGE_DATA, sample->start, sample->end, &sampler.target, &sampler.other);
     sampler.rows =
-        storage_iterator_new(reader->engine, reader->snapshot, STORAGE_DATA,
-                             slice_from_buf(&sampler.target), slice_from_buf(&sampler.other));
+        mvcc_iterator_new(reader, slice_from_buf(&sampler.target), slice_from_buf(&sampler.other));
     if (find_whole(&sampler, &waiting.pieces[0])) waiting.count = 1;
     while (waiting.count > 0 && !has_ended(&sampler)) {
         if (sampler.has_advanced && sampler.steps >= sample->steps_max)

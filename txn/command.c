@@ -29,6 +29,7 @@
  *     ADD with options options u8 (ops/ops.h) ‖ delta, minimum, maximum (number.h) ‖ with a
  *                      journal: note (bytes). Its kind is 11. Since cluster version 7
  *     MAX, MIN         number zigzag. Since cluster version 7
+ *     CLEAR            end (bytes, never short) ‖ as_of varint. Since cluster version 11
  *
  * From cluster version 8 on, bit 7 of an operation's kind says that it `is_scope`, and bit 6 that
  * it `is_bookkeeping`. From version 9 on, bit 5 says that it `has_consent`.

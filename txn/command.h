@@ -219,6 +219,12 @@ static inline bool txn_guess_was_wrong(const struct txn_command *command,
            command->guards[outcome->index].presumed;
 }
 
+/* Whether the request may be put differently under the same id. */
+static inline bool txn_refusal_is_unrecorded(const struct txn_command *command,
+                                             const struct txn_outcome *outcome) {
+    return outcome->result == TXN_REFUSED_PROTECTED || txn_guess_was_wrong(command, outcome);
+}
+
 /* The least timestamp at which a stamped command, or a member of it, may commit. */
 static inline uint64_t txn_command_first_ts(const struct txn_command *command) {
     uint32_t members = command->part ? command->part->members : 0;

@@ -130,6 +130,25 @@ static enum status check_ttl(const struct part *part, const struct txn_op *op, s
     return STATUS_INVALID;
 }
 
+static enum status check_clear(const struct part *part, const struct txn_op *clear,
+                               struct buf *error) {
+    const struct slice end = clear->value;
+    const bool is_too_long =
+        end.len > TXN_BOUND_BYTES_MAX || slice_compare(end, txn_reserved_start()) > 0;
+    if (!is_too_long && slice_compare(clear->key, end) < 0) return STATUS_OK;
+    name_part(error, part);
+    if (end.len == 0)
+        buf_printf(
+            error,
+            "the span has no end; to clear up to the last key, ask for that by name (to-last-key)");
+    else if (is_too_long)
+        buf_printf(error, "the end of the span has %zu bytes; the limit is %u", end.len,
+                   TXN_KEY_BYTES_MAX);
+    else
+        buf_printf(error, "the span ends at \"%s\", which is not after its start", log_bytes(end));
+    return STATUS_INVALID;
+}
+
 static enum status check_op(const struct txn_op *op, uint32_t index, bool reserved,
                             struct buf *error) {
     struct part part = {.what = "operation", .index = index, .key = op->key, .reserved = reserved};
@@ -145,6 +164,7 @@ static enum status check_op(const struct txn_op *op, uint32_t index, bool reserv
     if (traits->operand == TXN_OPERAND_VALUE)
         return check_value(&part, op->value, op->tracked, error);
     if (traits->operand == TXN_OPERAND_DELTA) return check_add(&part, op, error);
+    if (traits->operand == TXN_OPERAND_END) return check_clear(&part, op, error);
     if (traits->name) return STATUS_OK;
     name_part(error, &part);
     buf_printf(error, "unknown kind %u", (unsigned)op->kind);
@@ -255,6 +275,7 @@ static uint64_t command_bytes(const struct txn_command *command, bool short_keys
         bytes += 1 + key_bytes(op->key, short_keys);
         enum txn_operand operand = txn_op_traits(op->kind)->operand;
         if (operand == TXN_OPERAND_VALUE) bytes += bytes_bytes(op->value);
+        if (operand == TXN_OPERAND_END) bytes += bytes_bytes(op->value) + varint_bytes(op->as_of);
         if (operand == TXN_OPERAND_NUMBER) bytes += zigzag_bytes(op->number);
         if (op->tracked) bytes += zigzag_bytes(op->lease);
         if (op->ttl_ms > 0) bytes += varint_bytes(op->ttl_ms);
@@ -294,6 +315,35 @@ static enum status check_scope(const struct txn_command *command, struct buf *er
     return STATUS_INVALID;
 }
 
+/* The entry of such an add would outlive the clear. */
+static bool follows_journaled_add(const struct txn_command *command, const struct txn_op *clear) {
+    for (const struct txn_op *add = command->ops; add < clear; add++)
+        if (add->journal &&
+            (txn_op_writes(clear, add->key) || slice_has_prefix(clear->key, add->key)))
+            return true;
+    return false;
+}
+
+static enum status check_clears(const struct txn_command *command, struct buf *error) {
+    const size_t error_len = error->len;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < command->op_count && error->len == error_len; i++) {
+        const struct txn_op *op = &command->ops[i];
+        if (op->kind != TXN_OP_CLEAR) continue;
+        if (++count > TXN_CLEARS_MAX)
+            buf_printf(error, "the write has more than %u clears; split it", TXN_CLEARS_MAX);
+        else if ((op->as_of > 0 && command->op_count > 1) ||
+                 (command->part && command->part->members > 0))
+            buf_printf(error, "operation %u: such a clear must be alone in its write", i);
+        else if (follows_journaled_add(command, op))
+            buf_printf(error,
+                       "operation %u clears the journal of an earlier add; put the clear first, or "
+                       "leave the add out",
+                       i);
+    }
+    return error->len > error_len ? STATUS_INVALID : STATUS_OK;
+}
+
 enum status txn_command_check(const struct txn_command *command, struct buf *error) {
     enum status status = check_counts(command, error);
     if (status == STATUS_OK) status = check_scope(command, error);
@@ -302,6 +352,7 @@ enum status txn_command_check(const struct txn_command *command, struct buf *err
         status = check_guard(command, i, error);
     for (uint32_t i = 0; status == STATUS_OK && i < command->op_count; i++)
         status = check_op(&command->ops[i], i, command->reserved, error);
+    if (status == STATUS_OK) status = check_clears(command, error);
     if (status != STATUS_OK) return status;
     uint64_t bytes = txn_command_long_bytes(command);
     if (bytes > TXN_COMMAND_BYTES_MAX) {

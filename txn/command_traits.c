@@ -13,8 +13,10 @@ void txn_command_span(const struct txn_command *command, struct slice *ret_first
         widen(command->guards[i].key, &first, &last);
         if (command->guards[i].end.len > 0) widen(command->guards[i].end, &first, &last);
     }
-    for (uint32_t i = 0; i < command->op_count; i++)
+    for (uint32_t i = 0; i < command->op_count; i++) {
         widen(command->ops[i].key, &first, &last);
+        if (command->ops[i].kind == TXN_OP_CLEAR) widen(command->ops[i].value, &first, &last);
+    }
     *ret_first = first;
     *ret_last = last;
 }
@@ -29,8 +31,12 @@ bool txn_command_within(const struct txn_command *command, struct slice start, s
         if (!key_within(guard->key, start, end)) return false;
         if (end.len > 0 && slice_compare(guard->end, end) > 0) return false;
     }
-    for (uint32_t i = 0; i < command->op_count; i++)
-        if (!key_within(command->ops[i].key, start, end)) return false;
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        const struct txn_op *op = &command->ops[i];
+        if (!key_within(op->key, start, end)) return false;
+        if (op->kind == TXN_OP_CLEAR && end.len > 0 && slice_compare(op->value, end) > 0)
+            return false;
+    }
     return true;
 }
 

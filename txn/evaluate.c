@@ -18,6 +18,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "txn/attempt.h"
+#include "txn/clear/clear.h"
 #include "txn/evaluation.h"
 #include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
@@ -60,6 +61,10 @@ uint32_t txn_apply_round_locks(const struct txn_apply *apply) {
     return apply->round_locks;
 }
 
+bool txn_apply_is_outdated(const struct txn_apply *apply) {
+    return apply->is_outdated;
+}
+
 uint64_t txn_apply_deletions(const struct txn_apply *apply) {
     return apply->overlay.deletions;
 }
@@ -90,6 +95,7 @@ void txn_apply_begin(struct txn_apply *apply, struct storage_batch *batch) {
     apply->batch = batch;
     apply->round_steps = 0;
     apply->round_locks = 0;
+    apply->is_outdated = false;
     apply->overlay.round_seeks = 0;
     apply->overlay.round_hits = 0;
     apply->overlay.round_misses = 0;
@@ -133,7 +139,11 @@ static enum status decide(struct txn_evaluation *eval) {
         if (eval->escrows) hold_back(eval);
         if (txn_is_idempotent(eval->command) && txn_command_inserts(eval->command))
             txn_evaluation_stage_record(eval);
+        struct txn_lock *clears = NULL;
+        const uint32_t clear_count = txn_clear_locks(eval, (struct txn_lock){0}, &clears);
         txn_journal_commit(apply, outcome->commit_ts);
+        for (uint32_t i = 0; i < clear_count; i++)
+            txn_clear_commit(eval, &clears[i], outcome->commit_ts);
     } else {
         txn_evaluation_drop(eval);
     }
@@ -149,7 +159,7 @@ static bool has_locks(const struct txn_apply *apply) {
 enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, struct slice encoded,
                          const struct txn_command *command, struct arena *arena,
                          struct txn_outcome *ret_outcome) {
-    ASSERT(apply->batch);
+    ASSERT(apply->batch && !apply->is_outdated);
     ASSERT_CMP(command->commit_ts, >, 0);
     struct txn_outcome outcome = {.result = TXN_DONE};
     struct txn_evaluation eval = {
@@ -186,7 +196,7 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
     if (outcome.result == TXN_LOCKED) goto out;
     status = decide(&eval);
     if (outcome.result == TXN_LOCKED) goto out; /* by escrows that may go either way */
-    if (status == STATUS_OK && idempotent && !txn_guess_was_wrong(command, &outcome))
+    if (status == STATUS_OK && idempotent && !txn_refusal_is_unrecorded(command, &outcome))
         txn_evaluation_remember(&eval, txn_marks_record_plain(command));
 out:
     apply->overlay.span = NULL;

@@ -48,6 +48,9 @@ uint32_t txn_apply_round_hits(const struct txn_apply *apply);
 uint32_t txn_apply_round_misses(const struct txn_apply *apply);
 /* Likewise, the locks that they have put or removed. */
 uint32_t txn_apply_round_locks(const struct txn_apply *apply);
+/* A command has changed keys without a word to the caches. The round must end, and the span of that
+ * command needs a new generation and horizon. */
+bool txn_apply_is_outdated(const struct txn_apply *apply);
 /* Deletions written since it was made. */
 uint64_t txn_apply_deletions(const struct txn_apply *apply);
 
@@ -72,6 +75,9 @@ struct txn_observer {
     void (*lock_changed)(void *ctx, struct slice key);
     /* That lock also stands for the head of the key's journal at `ts` (journal/entry.h). */
     void (*head_changed)(void *ctx, struct slice counter, uint64_t ts);
+    /* Any key of [start, end) may have got a version at `ts`. With 0, the span has only gained or
+     * lost a lock. */
+    void (*span_changed)(void *ctx, struct slice start, struct slice end, uint64_t ts);
     /* The key has got a request record; `id` is its tag ‖ request id, `ts` its effective time. */
     void (*recorded)(void *ctx, struct slice key, struct slice id, uint64_t ts);
     /* The key has gained or lost a lock for reading, which a record may follow. */
@@ -93,6 +99,7 @@ struct txn_span {
     struct slice start, end; /* empty end: no end */
     uint64_t safe_point;     /* deletions up to this commit timestamp may be forgotten (sweep.h) */
     uint64_t history_ts;     /* a read before it may have seen writes that this history lacks */
+    uint64_t last_commit_ts; /* no version in it is newer */
     struct txn_expiry expiry;
     uint32_t generation; /* of its entries in the cache (newest_cache.h) */
     /* Every version above it was written by a command, in this process (last_writes.h). 0: no such
@@ -117,7 +124,8 @@ static inline bool txn_span_contains(const struct txn_span *span, struct slice k
 bool txn_apply_split_cuts_journal(struct txn_apply *apply, const struct txn_span *span,
                                   struct slice key);
 /* Within a round: the range with these bounds is split at `key`. Afterwards every lock is in a row
- * of its own key, and each half has its share of the intervals that were locked across the cut. */
+ * of its own key, and each half has its share of the intervals that were locked or cleared across
+ * the cut. */
 void txn_apply_split(struct txn_apply *apply, const struct txn_span *span, struct slice key);
 
 /* Evaluates one command, adds its effects and its request record to the batch. `encoded` is what

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "storage/forget.h"
 #include "txn/attempt.h"
+#include "txn/clear/clear.h"
 #include "txn/compare.h"
 #include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
@@ -156,7 +157,11 @@ static inline __attribute__((always_inline)) enum status evaluate_op(struct txn_
                                                                      uint32_t index) {
     const struct txn_op *op = &eval->command->ops[index];
     struct txn_overlay *overlay = &eval->apply->overlay;
+    if (op->kind == TXN_OP_CLEAR) return txn_clear_stage(eval, index);
     struct txn_overlay_key *key = txn_overlay_key(overlay, op->key);
+    const bool is_cleared =
+        eval->clear_count > 0 && !key->staged && txn_clear_is_staged(eval, op->key);
+    if (is_cleared && op->kind == TXN_OP_DELETE) return STATUS_OK;
     if (txn_op_is_blind_put(op)) {
         txn_overlay_stage(overlay, key, MVCC_PUT, op->value);
         return STATUS_OK;
@@ -168,7 +173,7 @@ static inline __attribute__((always_inline)) enum status evaluate_op(struct txn_
     enum status status;
     if (!look_at(eval, key, eval->command->guard_count + index, &status)) return status;
     struct txn_value value = {0};
-    value.exists = txn_overlay_value(key, &value.bytes);
+    if (!is_cleared) value.exists = txn_overlay_value(key, &value.bytes);
     bool in_escrow = eval->escrows && eval->escrows[index];
     enum txn_result result = TXN_DONE;
     if (op->journal) status = txn_journal_judge(eval, key, &result);
@@ -212,6 +217,12 @@ enum status txn_evaluation_stage(struct txn_evaluation *eval) {
     if (status == STATUS_OK && eval->outcome->result == TXN_DONE) status = evaluate_ops(eval);
     eval->apply->round_steps += eval->steps;
     return status;
+}
+
+void txn_apply_outdate(struct txn_apply *apply, struct slice start, struct slice end, uint64_t ts) {
+    const struct txn_overlay *overlay = &apply->overlay;
+    apply->is_outdated = true;
+    if (overlay->observer) overlay->observer->span_changed(overlay->observer_ctx, start, end, ts);
 }
 
 void txn_evaluation_drop(struct txn_evaluation *eval) {
@@ -353,6 +364,16 @@ bool txn_evaluation_meet_in_head(struct txn_evaluation *eval, struct slice count
     return true;
 }
 
+static bool meet_for_clear(struct txn_evaluation *eval, const struct txn_op *clear) {
+    struct txn_lock lock;
+    if (!txn_span_locks_first(eval, clear->key, clear->value, &(struct txn_lock_filter){0},
+                              &lock) &&
+        !txn_span_locks_overlapping(eval, clear->key, clear->value, &lock))
+        return false;
+    refuse_locked(eval, &lock);
+    return true;
+}
+
 /* Guards share a key with guards, and escrows with escrows. */
 void txn_evaluation_meet_locks(struct txn_evaluation *eval) {
     const struct txn_command *command = eval->command;
@@ -363,7 +384,10 @@ void txn_evaluation_meet_locks(struct txn_evaluation *eval) {
         met = txn_evaluation_meet_for_guard(eval, &command->guards[i]);
     for (uint32_t i = 0; i < command->op_count && !met; i++) {
         const struct txn_op *op = &command->ops[i];
-        met = txn_evaluation_meet_for_write(eval, op->key, eval->escrows && eval->escrows[i]) ||
-              (op->journal && txn_evaluation_meet_in_head(eval, op->key));
+        if (op->kind == TXN_OP_CLEAR)
+            met = meet_for_clear(eval, op);
+        else
+            met = txn_evaluation_meet_for_write(eval, op->key, eval->escrows && eval->escrows[i]) ||
+                  (op->journal && txn_evaluation_meet_in_head(eval, op->key));
     }
 }

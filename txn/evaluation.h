@@ -18,6 +18,7 @@ struct txn_apply {
     uint64_t steps_max;          /* of one command */
     uint64_t round_steps;
     uint32_t round_locks;
+    bool is_outdated; /* txn_apply_is_outdated */
     struct buf record_key, record_value, note;
     struct buf part_key, part_value;                    /* transaction.c */
     struct buf lock_key, lock_row, part_row, whole_key; /* lock_rows.c */
@@ -49,7 +50,8 @@ struct txn_evaluation {
     bool record_staged;        /* its record goes with the anchor's row */
     bool passes_fences;        /* locks/fence.h */
     bool *escrows; /* by operation: it is judged by escrow.c and not staged; NULL: none is */
-    struct txn_decision decision; /* FINISH and RELEASE of a group; no members: none */
+    uint32_t *clears, clear_count; /* the operations of that kind so far (clear/clear.h) */
+    struct txn_decision decision;  /* FINISH and RELEASE of a group; no members: none */
 };
 
 static inline bool txn_is_idempotent(const struct txn_command *command) {
@@ -84,6 +86,9 @@ static inline struct txn_request_record txn_evaluation_record(const struct txn_e
     if (record.outcome.result == TXN_REFUSED_GUARD) record.outcome.detail = SLICE_EMPTY;
     return record;
 }
+
+/* Any key of [start, end) may have got a version at `ts`, of which the caches have not heard. */
+void txn_apply_outdate(struct txn_apply *apply, struct slice start, struct slice end, uint64_t ts);
 
 /* Answers from a live record of the request id. *ret_found stays false when there is none. */
 enum status txn_evaluation_replay(struct txn_evaluation *eval, bool *ret_found) MUST_CHECK;

@@ -4,6 +4,7 @@
 
 #define TXN_KEY_BYTES_MAX 4096u
 /* A bound of an interval may be the smallest key behind the longest one. */
+#define TXN_CLEARS_MAX 100U /* of one command */
 #define TXN_BOUND_BYTES_MAX (TXN_KEY_BYTES_MAX + 1u)
 #define TXN_VALUE_BYTES_MAX (1024u * 1024u)
 #define TXN_TTL_MS_MIN 1000U /* of an operation */

@@ -1,5 +1,7 @@
 txn_sources = files(
   'attempt.c',
+  'clear/clear.c',
+  'clear/sweep.c',
   'command.c',
   'command_check.c',
   'command_traits.c',

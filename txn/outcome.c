@@ -37,7 +37,7 @@ static inline enum status decode_head(struct decoder *in, struct txn_outcome *ou
     outcome->number = txn_amount_decode(in);
     uint64_t count = decode_varint(in);
     if (in->failed || flags > (FLAG_REPLAYED | FLAG_DETAIL | FLAG_OTHER_ATTEMPT) ||
-        outcome->result > TXN_RESULT_LAST)
+        outcome->result > TXN_REFUSED_PROTECTED)
         return STATUS_CORRUPTION;
     if (index >= TXN_ATTEMPT_PARTS_MAX || count > TXN_COMMAND_PARTS_MAX || count > decoder_left(in))
         return STATUS_CORRUPTION;
@@ -126,6 +126,8 @@ const char *txn_result_text(enum txn_result result) {
                "one was not";
     case TXN_REFUSED_HOLD_ENDED:
         return "the hold has ended, or never existed";
+    case TXN_REFUSED_PROTECTED:
+        return "the span has protected rows";
     }
     return "unknown result";
 }

@@ -144,6 +144,11 @@ void txn_overlay_stage_number(struct txn_overlay *overlay, struct txn_overlay_ke
                               txn_amount number);
 void txn_overlay_commit(struct txn_overlay *overlay, struct storage_batch *batch,
                         uint64_t commit_ts);
+/* Drops what is staged in [start, end). */
+void txn_overlay_unstage(struct txn_overlay *overlay, struct slice start, struct slice end);
+/* A clear has deleted the key. */
+void txn_overlay_know_cleared(struct txn_overlay *overlay, struct txn_overlay_key *key,
+                              uint64_t commit_ts);
 void txn_overlay_drop(struct txn_overlay *overlay);
 
 /* The newest version of each key of [start, end) that ever had one, in order: of the engine, or

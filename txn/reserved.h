@@ -22,6 +22,7 @@
 #include "base/codec.h"
 #include "base/containers/arena.h"
 #include "txn/limits.h"
+#include "txn/ops/ops.h"
 
 #define TXN_RESERVED_PREFIX_BYTES TXN_KEY_BYTES_MAX
 #define TXN_RESERVED_NAME_BYTES_MAX (TXN_KEY_BYTES_MAX + 64U) /* it may hold a user's key */
@@ -56,6 +57,13 @@ static inline bool txn_bound_fits(struct slice bound, bool reserved) {
 /* Where an interval that ends at `end` (empty: nowhere) ends for a user. */
 static inline struct slice txn_users_end(struct slice end) {
     return end.len == 0 || txn_key_is_reserved(end) ? txn_reserved_start() : end;
+}
+
+/* The clear of [start, end), which borrows those. An empty bound is that of users' keys. */
+static inline struct txn_op txn_clear_op(struct slice start, struct slice end) {
+    return (struct txn_op){.kind = TXN_OP_CLEAR,
+                           .key = start.len > 0 ? start : SLICE_LITERAL("\0"),
+                           .value = txn_users_end(end)};
 }
 
 struct txn_command;

@@ -17,9 +17,22 @@ static inline bool txn_key_is_protected(struct slice key) {
     return slice_has_prefix(key, SLICE_LITERAL(TXN_PROTECTED_PREFIX));
 }
 
+/* The protected keys in the span of a clear. False: there can be none. */
+static inline bool txn_clear_protected_part(const struct txn_op *clear, struct slice *ret_start,
+                                            struct slice *ret_end) {
+    const struct slice first = SLICE_LITERAL(TXN_PROTECTED_PREFIX);
+    const struct slice behind = SLICE_LITERAL(TXN_PROTECTED_END);
+    *ret_start = slice_compare(clear->key, first) > 0 ? clear->key : first;
+    *ret_end = slice_compare(clear->value, behind) < 0 ? clear->value : behind;
+    return slice_compare(*ret_start, *ret_end) < 0;
+}
+
 /* Lets the operation pass the safeguards. One on any other key stays as it is. */
 static inline void txn_op_consent(struct txn_op *op) {
-    op->has_consent = txn_key_is_protected(op->key);
+    struct slice start;
+    struct slice end;
+    op->has_consent = op->kind == TXN_OP_CLEAR ? txn_clear_protected_part(op, &start, &end)
+                                               : txn_key_is_protected(op->key);
 }
 
 static inline void txn_command_consent(struct txn_command *command) {
@@ -46,11 +59,13 @@ static inline struct txn_command txn_command_without_consent(struct txn_command 
     return command;
 }
 
-/* The first operation that the safeguards would refuse, or NULL. */
+/* The first operation that the safeguards would refuse, or NULL. A clear is judged by the rows that
+ * its evaluation finds. */
 static inline const struct txn_op *txn_ops_lacking_consent(const struct txn_op *ops,
                                                            uint32_t count) {
     for (uint32_t i = 0; i < count; i++)
-        if (!ops[i].is_bookkeeping && !ops[i].has_consent && txn_key_is_protected(ops[i].key))
+        if (!ops[i].is_bookkeeping && !ops[i].has_consent && ops[i].kind != TXN_OP_CLEAR &&
+            txn_key_is_protected(ops[i].key))
             return &ops[i];
     return NULL;
 }

@@ -13,10 +13,9 @@ struct sweeper {
     const struct storage_engine *engine;
     struct storage_iterator *iterator;
     struct storage_batch *batch; /* NULL: it only searches */
-    uint64_t safe_point;
-    uint64_t records_end; /* older request records bind nobody */
-    struct buf prefix;    /* enc(user key) of the key that it is at */
-    struct buf behind;    /* scratch */
+    const struct txn_span *span;
+    struct buf prefix; /* enc(user key) of the key that it is at */
+    struct buf behind; /* scratch */
     struct txn_sweep *sweep;
 };
 
@@ -49,21 +48,26 @@ static void pass_key(struct sweeper *sweeper) {
     }
 }
 
-/* The record of the request that made the key moves out of the row. Only a key's oldest version has
- * one, so it is at most one. */
-static enum status save_record(const struct sweeper *sweeper) {
-    struct slice note = mvcc_row_note(storage_iterator_value(sweeper->iterator));
-    uint64_t commit_ts = mvcc_version_of(storage_iterator_key(sweeper->iterator));
-    if (note.len == 0 || commit_ts < sweeper->records_end) return STATUS_OK;
+/* Only a key's oldest version has a note, so it is at most one. */
+enum status txn_sweep_save_record(const struct storage_iterator *row, const struct txn_span *span,
+                                  struct storage_batch *batch) {
+    const struct slice note = mvcc_row_note(storage_iterator_value(row));
+    const struct slice row_key = storage_iterator_key(row);
+    if (note.len == 0 ||
+        mvcc_version_of(row_key) < txn_expiry_after(span->expiry, span->safe_point).requests)
+        return STATUS_OK;
     struct buf key = {0}, value = {0};
-    enum status status =
-        txn_request_record_from_note(slice_from_buf(&sweeper->prefix), note, &key, &value);
+    enum status status = txn_request_record_from_note(
+        slice_make(row_key.data, row_key.len - MVCC_VERSION_BYTES), note, &key, &value);
     if (status == STATUS_OK)
-        storage_batch_put(sweeper->batch, STORAGE_META, slice_from_buf(&key),
-                          slice_from_buf(&value));
+        storage_batch_put(batch, STORAGE_META, slice_from_buf(&key), slice_from_buf(&value));
     buf_done(&key);
     buf_done(&value);
     return status;
+}
+
+static enum status save_record(const struct sweeper *sweeper) {
+    return txn_sweep_save_record(sweeper->iterator, sweeper->span, sweeper->batch);
 }
 
 /* From the newest row of the key to behind the oldest one. */
@@ -109,7 +113,7 @@ static enum status note_found(struct sweeper *sweeper) {
 static enum status look_at_key(struct sweeper *sweeper) {
     struct slice key = storage_iterator_key(sweeper->iterator);
     bool gone = mvcc_row_is_deletion(storage_iterator_value(sweeper->iterator)) &&
-                mvcc_version_of(key) <= sweeper->safe_point;
+                mvcc_version_of(key) <= sweeper->span->safe_point;
     enum status status = gone ? note_found(sweeper) : STATUS_OK;
     if (status != STATUS_OK) return status;
     if (gone && sweeper->batch) return remove_key(sweeper);
@@ -139,8 +143,7 @@ enum status txn_sweep(struct storage_engine *engine, const struct txn_span *span
         .iterator = storage_iterator_new(engine, NULL, STORAGE_DATA, slice_from_buf(&begin),
                                          slice_from_buf(&end)),
         .batch = batch,
-        .safe_point = span->safe_point,
-        .records_end = txn_expiry_after(span->expiry, span->safe_point).requests,
+        .span = span,
         .sweep = ret_sweep,
     };
     ret_sweep->looked_at = ret_sweep->found = 0;

@@ -30,4 +30,22 @@ void txn_sweep_done(struct txn_sweep *sweep);
 enum status txn_sweep(struct storage_engine *engine, const struct txn_span *span, uint32_t keys_max,
                       struct storage_batch *batch, struct txn_sweep *ret_sweep) MUST_CHECK;
 
+/* The iterator stands on a row that goes. If that has the record of a request that still binds, the
+ * record gets a row of its own. */
+enum status txn_sweep_save_record(const struct storage_iterator *row, const struct txn_span *span,
+                                  struct storage_batch *batch) MUST_CHECK;
+
+/* ---- clear/sweep.c ---- */
+
+struct txn_sweep_work {
+    struct storage_batch *batch;
+    uint64_t steps_max;
+    bool is_rehearsal; /* it reads the same, and its batch will not be written */
+};
+
+/* Likewise for the clears at or below the safe point, and the rows that they hide. It sets `found`
+ * and `removed_bytes`, and makes progress if there is any such clear. */
+enum status txn_sweep_clears(struct storage_engine *engine, const struct txn_span *span,
+                             struct txn_sweep_work work, struct txn_sweep *ret_sweep) MUST_CHECK;
+
 #endif

@@ -5,6 +5,7 @@
 #include "txn/journal/journal.h"
 #include "txn/locks/fence.h"
 #include "txn/participant/phases.h"
+#include "txn/safeguards.h"
 #include "txn/version_guards.h"
 
 /* The work of preparing, in steps: a key that is looked up, and each TXN_STEP_BYTES of a value. A
@@ -50,6 +51,13 @@ static bool want_interval(const struct txn_wants *wants, const struct txn_guard 
     return slice_compare(wanted.key, wanted.end) >= 0 || wants->each(wants->ctx, &wanted);
 }
 
+/* As txn_clear_stage. */
+static bool want_protected(const struct txn_wants *wants, const struct txn_op *clear) {
+    struct txn_want wanted = {.kind = TXN_WANT_INTERVAL, .version = MVCC_TS_MAX};
+    return clear->has_consent || !txn_clear_protected_part(clear, &wanted.key, &wanted.end) ||
+           wants->each(wants->ctx, &wanted);
+}
+
 /* A key that is known to be unchanged may be written before its command's turn. A lone command then
  * leaves its guard to a walk. A group cannot, so it needs the row, unless its turn has come. */
 static bool want_guarded_key(const struct txn_wants *wants, const struct txn_guard *guard) {
@@ -90,7 +98,9 @@ static void want_keys(const struct txn_wants *wants) {
     }
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
-        const bool is_blind = txn_op_is_blind_put(op) || txn_deletes_blind(command, op);
+        if (op->kind == TXN_OP_CLEAR && !want_protected(wants, op)) return;
+        const bool is_blind =
+            txn_op_is_blind_put(op) || txn_deletes_blind(command, op) || op->kind == TXN_OP_CLEAR;
         if (!is_blind && !want(wants, TXN_WANT_NEWEST, op->key)) return;
         if (op->journal && !want_head(wants, op->key)) return;
     }

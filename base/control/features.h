@@ -29,7 +29,8 @@
     X(RETIRED_NODES, 11, "refusals of the certificates of removed nodes")            \
     X(COMPARED_OPERATIONS, 11, "records that hold a repeat to its first operations") \
     X(HELD_SNAPSHOTS, 11, "held snapshots")                                          \
-    X(BATCH_PARTS, 11, "batch gets without a timestamp from placement")
+    X(BATCH_PARTS, 11, "batch gets without a timestamp from placement")              \
+    X(CLEARS, 11, "clears and loads of spans")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };

@@ -1,6 +1,8 @@
 /* What a program passes, in the terms of the rest of the code. */
 #include "clients/c/internal.h"
 
+#include "txn/reserved.h"
+
 #define TIMEOUT_MS_DEFAULT 10000u
 #define SIZED_BYTES_MAX 4096u
 #define VERSION_COUNTER_BITS 18U /* below its milliseconds, as kv.proto promises */
@@ -62,6 +64,16 @@ struct router_interval library_interval(const struct flotilla_interval *interval
         keys.end =
             buf_assign_prefix_end(storage, keys.start) ? slice_from_buf(storage) : SLICE_EMPTY;
     return keys;
+}
+
+struct txn_op library_clear_op(const struct flotilla_interval *interval, unsigned flags,
+                               struct buf *storage) {
+    const struct router_interval keys = library_interval(interval, storage);
+    const struct flotilla_bytes limit = interval->prefix ? interval->start : interval->end;
+    struct txn_op op = txn_clear_op(keys.start, keys.end);
+    if ((limit.len == 0 || library_is_behind_all_tuples(limit)) && !(flags & FLOTILLA_TO_LAST_KEY))
+        op.value = SLICE_EMPTY;
+    return op;
 }
 
 struct txn_op library_add_op(struct flotilla_bytes key, int64_t delta,

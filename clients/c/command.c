@@ -126,6 +126,14 @@ void flotilla_command_delete(struct flotilla_command *command, struct flotilla_b
     add_op(command, key, (struct txn_op){.kind = TXN_OP_DELETE});
 }
 
+void flotilla_command_clear(struct flotilla_command *command,
+                            const struct flotilla_interval *interval, unsigned flags) {
+    struct buf end = {0};
+    const struct txn_op op = library_clear_op(interval, flags, &end);
+    add_op(command, (struct flotilla_bytes){op.key.data, op.key.len}, op);
+    buf_done(&end);
+}
+
 void flotilla_command_add(struct flotilla_command *command, struct flotilla_bytes key,
                           int64_t delta, const struct flotilla_bounds *bounds) {
     add_op(command, key, library_add_op(key, delta, bounds));

@@ -321,6 +321,12 @@ enum flotilla_code flotilla_put(struct flotilla *db, struct flotilla_bytes key,
                                 const struct flotilla_write_options *options);
 enum flotilla_code flotilla_delete(struct flotilla *db, struct flotilla_bytes key,
                                    const struct flotilla_write_options *options);
+/* Deletes all keys of the interval at one instant, and takes as long for any number of them. Its
+ * `reverse` and `row_limit` do not count. An interval without an end is INVALID, unless `flags` has
+ * FLOTILLA_TO_LAST_KEY. */
+enum { FLOTILLA_TO_LAST_KEY = 1 };
+enum flotilla_code flotilla_clear(struct flotilla *db, const struct flotilla_interval *interval,
+                                  unsigned flags, const struct flotilla_write_options *options);
 /* Checks all guards, then does all operations in their order, at one instant; or nothing. */
 enum flotilla_code flotilla_write(struct flotilla *db, const struct flotilla_command *command,
                                   const struct flotilla_write_options *options);
@@ -381,9 +387,8 @@ struct flotilla_span_options {
     uint64_t may_damage_ledgers; /* as for a write */
 };
 
-/* Deletes the keys of an interval in key order, in portions of up to 1,000. Each portion is atomic;
- * the whole is not. The report's version is the `as_of` that was used. After a failure some keys
- * may be gone: call it again with that `as_of`, and from the report's key to save time.
+/* Deletes the keys of an interval by one clear, and counts them. The report's version is the
+ * `as_of` that was used. After a failure the keys may be gone: call it again with that `as_of`.
  * `ret_deleted`, which may be NULL, counts the keys that are known to be deleted, also then. */
 enum flotilla_code flotilla_delete_span(struct flotilla *db,
                                         const struct flotilla_interval *interval,
@@ -420,6 +425,9 @@ void flotilla_command_put_with_ttl(struct flotilla_command *command, struct flot
 void flotilla_command_insert_with_ttl(struct flotilla_command *command, struct flotilla_bytes key,
                                       struct flotilla_bytes value, uint64_t ttl_ms);
 void flotilla_command_delete(struct flotilla_command *command, struct flotilla_bytes key);
+/* As flotilla_clear. A write can have 100. */
+void flotilla_command_clear(struct flotilla_command *command,
+                            const struct flotilla_interval *interval, unsigned flags);
 /* Adds to decimal text; an absent key counts as 0. REFUSED outside the bounds (NULL: none). */
 void flotilla_command_add(struct flotilla_command *command, struct flotilla_bytes key,
                           int64_t delta, const struct flotilla_bounds *bounds);
@@ -1220,6 +1228,9 @@ enum flotilla_code flotilla_txn_put_with_ttl(struct flotilla_txn *txn, struct fl
 enum flotilla_code flotilla_txn_insert_with_ttl(struct flotilla_txn *txn, struct flotilla_bytes key,
                                                 struct flotilla_bytes value, uint64_t ttl_ms);
 enum flotilla_code flotilla_txn_delete(struct flotilla_txn *txn, struct flotilla_bytes key);
+/* As flotilla_clear. The transaction's later reads see it. */
+enum flotilla_code flotilla_txn_clear(struct flotilla_txn *txn,
+                                      const struct flotilla_interval *interval, unsigned flags);
 enum flotilla_code flotilla_txn_add(struct flotilla_txn *txn, struct flotilla_bytes key,
                                     int64_t delta, const struct flotilla_bounds *bounds);
 enum flotilla_code flotilla_txn_max(struct flotilla_txn *txn, struct flotilla_bytes key,

@@ -54,6 +54,9 @@ uint64_t library_timeout_us(uint32_t timeout_ms);
 /* The end of a prefix is put into `storage`. */
 struct router_interval library_interval(const struct flotilla_interval *interval,
                                         struct buf *storage);
+/* It may borrow from `storage`. Without an end that the flags allow, it is invalid. */
+struct txn_op library_clear_op(const struct flotilla_interval *interval, unsigned flags,
+                               struct buf *storage);
 struct txn_op library_add_op(struct flotilla_bytes key, int64_t delta,
                              const struct flotilla_bounds *bounds);
 /* A `ttl_ms` of 0 would keep the key, so it becomes one that the checks refuse. */

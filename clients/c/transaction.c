@@ -599,6 +599,14 @@ enum flotilla_code flotilla_txn_delete(struct flotilla_txn *txn, struct flotilla
     return write_op(txn, (struct txn_op){.kind = TXN_OP_DELETE, .key = library_slice(key)});
 }
 
+enum flotilla_code flotilla_txn_clear(struct flotilla_txn *txn,
+                                      const struct flotilla_interval *interval, unsigned flags) {
+    struct buf end = {0};
+    const enum flotilla_code code = write_op(txn, library_clear_op(interval, flags, &end));
+    buf_done(&end);
+    return code;
+}
+
 enum flotilla_code flotilla_txn_add(struct flotilla_txn *txn, struct flotilla_bytes key,
                                     int64_t delta, const struct flotilla_bounds *bounds) {
     return write_op(txn, library_add_op(key, delta, bounds));

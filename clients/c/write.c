@@ -165,6 +165,16 @@ enum flotilla_code flotilla_put(struct flotilla *db, struct flotilla_bytes key,
     return decide(db, (struct txn_command){.op_count = 1, .ops = &op}, NULL, options);
 }
 
+enum flotilla_code flotilla_clear(struct flotilla *db, const struct flotilla_interval *interval,
+                                  unsigned flags, const struct flotilla_write_options *options) {
+    struct buf end = {0};
+    struct txn_op op = library_clear_op(interval, flags, &end);
+    const enum flotilla_code code =
+        decide(db, (struct txn_command){.op_count = 1, .ops = &op}, NULL, options);
+    buf_done(&end);
+    return code;
+}
+
 enum flotilla_code flotilla_delete(struct flotilla *db, struct flotilla_bytes key,
                                    const struct flotilla_write_options *options) {
     struct txn_op op = {.kind = TXN_OP_DELETE, .key = library_slice(key)};

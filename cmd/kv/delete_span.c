@@ -1,4 +1,4 @@
-/* `flotilla delete-span`: removes the keys of an interval, a portion at a time. */
+/* `flotilla delete-span`: removes the keys of an interval, and counts them. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -28,9 +28,9 @@ static const struct config_option delete_span_option_table[] = {
 static const struct config_table delete_span_table = {
     .command = COMMAND,
     .synopsis = "Deletes the keys from START up to but not including END, or those with a prefix. "
-                "It works in key order, in atomic portions of up to 1,000 keys; the whole is not "
-                "atomic. Keys that are written after it has begun are kept. --timeout-ms applies "
-                "to each portion. Exit codes: 0 complete, 2 usage error, 3 timed out, 4 "
+                "It deletes them in one atomic step, and then counts them. Keys that are written "
+                "after it has begun are kept. --timeout-ms applies to each request. Exit codes: 0 "
+                "complete, 2 usage error, 3 timed out, 4 "
                 "incomplete (the message says how to resume), 5 permission denied.",
     .examples = "  flotilla delete-span --prefix sessions/\n"
                 "  flotilla delete-span log/2025-01 log/2025-07\n",
@@ -66,11 +66,14 @@ static int delete_span(struct kv_session *session, const struct delete_span_opti
     struct buf why = {0};
     enum router_code code = library_delete_span(kv_library(session), config,
                                                 options->kv.timeout_ms * 1000, &why, &deletion);
-    bool began = deletion.deleted > 0 || code == ROUTER_UNKNOWN;
+    bool began = deletion.portions > 0 || code == ROUTER_UNKNOWN;
     if (code != ROUTER_OK && library_client_interrupted(kv_library(session)))
         buf_assign(&why, SLICE_LITERAL("interrupted"));
     print_result(session, &deletion);
-    if (code != ROUTER_OK && began)
+    if (code != ROUTER_OK && deletion.cleared_at > 0)
+        common_complain_text(COMMAND, "the keys are deleted, but only %" PRIu64 " were counted: %s",
+                             deletion.deleted, buf_text(&why));
+    else if (code != ROUTER_OK && began)
         common_complain_text(COMMAND,
                              "stopped after at least %" PRIu64 " keys: %s. To finish, run the same "
                              "command with --as-of %" PRIu64,

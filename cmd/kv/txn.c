@@ -85,7 +85,8 @@ static const struct config_option txn_option_table[] = {
     "get KEY..., lock KEY... (get for update), scan [START END], scan --prefix PREFIX, "      \
     "scan --to-last-key START, "                                                              \
     "lock-scan (a scan that keeps writers out), snapshot-get and snapshot-scan (which cause " \
-    "no conflict), put KEY VALUE, insert KEY VALUE, delete KEY, add " WRITE_PARTS_ADD ", "    \
+    "no conflict), put KEY VALUE, insert KEY VALUE, delete KEY, "                             \
+    "clear START END, clear-prefix PREFIX, add " WRITE_PARTS_ADD ", "                         \
     "max KEY N, min KEY N, confirm ID [AMOUNT] and release ID (of a hold), "                  \
     "ttl DURATION and ttl off (for the puts and inserts that follow), savepoint, "            \
     "undo (roll back to the last savepoint and release it), result TEXT (stored under "       \
@@ -335,6 +336,8 @@ static enum flotilla_code write_op(struct flotilla_txn *txn, struct write_parts 
         return flotilla_txn_insert(txn, key, value);
     case TXN_OP_DELETE:
         return flotilla_txn_delete(txn, key);
+    case TXN_OP_CLEAR:
+        return flotilla_txn_clear(txn, &(struct flotilla_interval){.start = key, .end = value}, 0);
     case TXN_OP_ADD:
         return add(txn, parts);
     case TXN_OP_MAX:

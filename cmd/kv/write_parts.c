@@ -4,13 +4,16 @@
 #include "base/hex.h"
 #include "clients/c/flotilla.h"
 #include "cmd/kv/kv.h"
+#include "txn/reserved.h"
 
 #define TEXT_SHOWN_BYTES 200
+#define CLEAR_PREFIX "clear-prefix"
 
 static const char *const notations[] = {[TXN_OPERAND_NONE] = "KEY",
                                         [TXN_OPERAND_VALUE] = "KEY VALUE",
                                         [TXN_OPERAND_DELTA] = WRITE_PARTS_ADD,
-                                        [TXN_OPERAND_NUMBER] = "KEY N"};
+                                        [TXN_OPERAND_NUMBER] = "KEY N",
+                                        [TXN_OPERAND_END] = "START END"};
 
 struct reader {
     struct write_parts *parts;
@@ -22,6 +25,7 @@ struct reader {
 };
 
 enum txn_op_kind write_parts_kind(struct slice name) {
+    if (slice_equal(name, SLICE_LITERAL(CLEAR_PREFIX))) return TXN_OP_CLEAR;
     for (enum txn_op_kind kind = TXN_OP_PUT; kind < TXN_OP_KINDS_END; kind++) {
         const char *known = txn_op_traits(kind)->name;
         if (known && slice_equal(name, slice_from_text(known))) return kind;
@@ -39,6 +43,7 @@ static bool refuse(const struct reader *in, const char *problem) {
     if (strcmp(in->option, "guard") == 0)
         notation =
             "exists KEY | absent KEY | equals KEY VALUE | version KEY N | unchanged KEY [END] N";
+    if (strcmp(in->option, CLEAR_PREFIX) == 0) notation = "PREFIX";
     if (write_parts_ends_hold(in->option))
         notation = strcmp(in->option, "confirm") == 0 ? "ID [AMOUNT]" : "ID";
     if (in->is_statement)
@@ -314,11 +319,33 @@ static bool read_hold_end(struct reader *in) {
     return !end->keeps_amount || take_amount(in, &end->keep_amount);
 }
 
+/* An unset variable in a script must not widen the span. */
+static bool read_clear(struct reader *in, struct txn_op *op) {
+    struct slice end = SLICE_EMPTY;
+    const char *before = in->at;
+    if (slice_has_prefix(op->key, SLICE_LITERAL("--prefix")))
+        return refuse(in, "the keys with a prefix are deleted by " CLEAR_PREFIX);
+    if (strcmp(in->option, CLEAR_PREFIX) == 0) {
+        struct buf behind = {0};
+        key_form_prefix_end(in->form, op->key, &behind);
+        end = keep(in, slice_from_buf(&behind));
+        buf_done(&behind);
+        if (op->key.len == 0) return refuse(in, "the prefix is empty");
+    } else if (!word_is(take_word(in), "--to-last-key")) {
+        in->at = before;
+        if (!at_end(in) && !take_key(in, &end)) return false;
+        if (end.len == 0) return refuse(in, "the end is missing; --to-last-key may stand for it");
+    }
+    *op = txn_clear_op(op->key, end);
+    return true;
+}
+
 static bool read_op(struct reader *in, struct txn_op *op) {
     op->kind = write_parts_kind(slice_from_text(in->option));
     enum txn_operand operand = txn_op_traits(op->kind)->operand;
     if (!take_key(in, &op->key)) return false;
     if (operand == TXN_OPERAND_VALUE) return take_value(in, &op->value);
+    if (operand == TXN_OPERAND_END) return read_clear(in, op);
     if (operand == TXN_OPERAND_NUMBER) return take_i64(in, &op->number);
     return operand == TXN_OPERAND_NONE || read_delta(in, op);
 }

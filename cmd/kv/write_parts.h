@@ -24,6 +24,8 @@
     FLAG("put", "'KEY VALUE': set the value"),                                                     \
         FLAG("insert", "'KEY VALUE': set the value; refused if the key exists"),                   \
         FLAG("delete", "'KEY': delete the key"),                                                   \
+        FLAG("clear", "'START END', or 'START --to-last-key': delete all keys of that span"),      \
+        FLAG("clear-prefix", "'PREFIX': delete all keys that begin with it"),                      \
         FLAG("add",                                                                                \
              "'" WRITE_PARTS_ADD "': add to a number, within bounds; `wide` allows 128 bits, and " \
              "`journal` or a note leaves an entry for `flotilla ledger counter-statement`"),       \

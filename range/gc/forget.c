@@ -6,8 +6,9 @@
  * is left, the range rests: it is in no list.
  *
  *   due        nothing is old enough yet
- *   busy       in turn: an entry that raises the safe point; then a search for deleted keys below
- *              it, some keys per tick, one range at a time; what is found is removed by an entry
+ *   busy       in turn: an entry that raises the safe point; entries that sweep the clears below
+ *              it; then a search for deleted keys there, some keys per tick, one range at a time;
+ *              what is found is removed by an entry
  *
  * Every replica tells its own engine, which drops superseded versions when it likes:
  *
@@ -22,6 +23,7 @@
 #include "range/locks/locks.h"
 #include "range/size/size.h"
 #include "range/snapshot/snapshot.h"
+#include "storage/clears/clears.h"
 #include "storage/mvcc.h"
 #include "txn/sweep.h"
 
@@ -107,9 +109,15 @@ static bool has_deleted_keys(const struct range_replica *replica) {
     return state->safe_point > state->swept && replica->last_deletion_ts > state->swept;
 }
 
+static bool has_old_clears(const struct range_replica *replica) {
+    return storage_has_clears(
+        replica->worker->store->engine, slice_from_buf(&replica->descriptor.start),
+        slice_from_buf(&replica->descriptor.end), replica->range_state.safe_point);
+}
+
 static bool has_history(const struct range_replica *replica) {
     return replica->applied.last_commit_ts > replica->range_state.safe_point ||
-           has_deleted_keys(replica);
+           has_deleted_keys(replica) || has_old_clears(replica);
 }
 
 void range_forget_written(struct range_replica *replica, uint64_t deletions) {
@@ -280,6 +288,11 @@ static bool look_after(struct range_replica *replica) {
     } else if (forgetting->proposed_index > replica->applied.applied.index ||
                replica->disk_reads[RANGE_DISK_SWEEP]) {
         enter_busy(replica, 0);
+    } else if (has_old_clears(replica)) {
+        const bool is_proposed =
+            propose(replica, &(struct range_safe_point){.sweeps_clears = true});
+        enter_busy(replica, is_proposed ? 0 : RETRY_US);
+        return true;
     } else if (forgetting->sweep_safe_point > 0 || begin_search(replica)) {
         search(replica);
         enter_busy(replica, 0);

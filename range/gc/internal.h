@@ -46,9 +46,10 @@ void range_expiry_tick(struct range_worker *worker);
 struct range_safe_point {
     uint64_t safe_point, swept; /* 0: as they are */
     struct slice first, last;
-    bool summarizes; /* only decoded: false in entries before cluster version 6 */
-    bool flattens;   /* the summary gives up its keys */
-    uint64_t floor;  /* replaces the summary's, if that is unknown; 0: none */
+    bool summarizes;    /* only decoded: false in entries before cluster version 6 */
+    bool sweeps_clears; /* in place of keys */
+    bool flattens;      /* the summary gives up its keys */
+    uint64_t floor;     /* replaces the summary's, if that is unknown; 0: none */
 };
 
 /* BUSY: not now. */

@@ -4,7 +4,8 @@
  *   body := safe point u64 ‖ swept u64 ‖ first key ‖ last key (length-prefixed; both empty: none) ‖
  *           1 (u8), if it summarizes (from cluster version 6 on) ‖ [floor u64]
  *
- * A 2 in place of that 1 (from cluster version 8 on) also flattens the summary, for an erasure.
+ * A 2 in place of that 1 (from cluster version 8 on) also flattens the summary, for an erasure. A 3
+ * (from version 11 on) sweeps the first clears at or below the safe point, and names no keys.
  *
  * Deleted keys from the first to the last one are removed (txn/sweep.h), as far as they are the
  * range's and its safe point allows. `swept`: the leader found no others up to there.
@@ -25,7 +26,14 @@
 #include "storage/view.h"
 #include "txn/reserved.h"
 
-enum { SUMMARIZES = 1, FLATTENS = 2 };
+#define CLEAR_STEPS_SHARE 4U /* of a command's, for one sweep of clears */
+
+enum { SUMMARIZES = 1, FLATTENS = 2, SWEEPS_CLEARS = 3 };
+
+static uint8_t mode_of(const struct range_safe_point *change) {
+    if (change->sweeps_clears) return SWEEPS_CLEARS;
+    return change->flattens ? FLATTENS : SUMMARIZES;
+}
 
 enum status range_safe_point_propose(struct range_replica *replica,
                                      const struct range_safe_point *change,
@@ -35,7 +43,7 @@ enum status range_safe_point_propose(struct range_replica *replica,
     encode_u64(&body, change->swept);
     encode_bytes(&body, change->first);
     encode_bytes(&body, change->last);
-    encode_u8(&body, change->flattens ? FLATTENS : SUMMARIZES);
+    encode_u8(&body, mode_of(change));
     if (change->floor > 0) encode_u64(&body, change->floor);
     enum status status =
         range_admin_propose(replica, RANGE_ENTRY_SAFE_POINT, slice_from_buf(&body), false, ret_id);
@@ -53,7 +61,10 @@ static enum status decode(struct slice body, struct range_safe_point *ret_change
     change.last = decode_bytes(&in);
     change.summarizes = decoder_left(&in) > 0;
     uint8_t mode = change.summarizes ? decode_u8(&in) : SUMMARIZES;
-    if (mode != SUMMARIZES && mode != FLATTENS) return STATUS_CORRUPTION;
+    if (mode < SUMMARIZES || mode > SWEEPS_CLEARS ||
+        (mode == SWEEPS_CLEARS && change.first.len > 0))
+        return STATUS_CORRUPTION;
+    change.sweeps_clears = mode == SWEEPS_CLEARS;
     change.flattens = mode == FLATTENS;
     if (decoder_left(&in) > 0) change.floor = decode_u64(&in);
     bool sound = decoder_finished(&in) && txn_key_fits(change.first, true) &&
@@ -74,7 +85,7 @@ enum status range_safe_point_check(struct slice body, struct buf *why) {
 
 bool range_safe_point_alone(struct slice body) {
     struct range_safe_point change;
-    return decode(body, &change) == STATUS_OK && change.first.len > 0;
+    return decode(body, &change) == STATUS_OK && (change.first.len > 0 || change.sweeps_clears);
 }
 
 /* The state never goes back, whatever an earlier leader has left in the log. */
@@ -125,9 +136,16 @@ static struct txn_span swept_span(const struct range_replica *replica,
                                 max_u64(replica->range_state.safe_point, change->safe_point),
                             .expiry = replica->range_state.expiry};
     if (slice_compare(span.start, change->first) < 0) span.start = change->first;
-    if (descriptor->end.len > 0 && slice_compare(slice_from_buf(&descriptor->end), span.end) < 0)
+    if (change->sweeps_clears ||
+        (descriptor->end.len > 0 && slice_compare(slice_from_buf(&descriptor->end), span.end) < 0))
         span.end = slice_from_buf(&descriptor->end);
     return span;
+}
+
+/* The same on all replicas. */
+static uint64_t clear_steps(const struct range_store *store) {
+    return range_limit(store->config.command_steps_max, TXN_COMMAND_STEPS_MAX) / CLEAR_STEPS_SHARE +
+           1;
 }
 
 /* The same reads as the sweep, without its effects. */
@@ -142,13 +160,25 @@ static enum status rehearse(const struct range_store *store, struct storage_engi
     return status;
 }
 
+static enum status rehearse_clears(const struct range_store *store, struct storage_engine *view,
+                                   const struct txn_want *want) {
+    const struct txn_span span = {
+        .start = want->key, .end = want->end, .safe_point = want->version};
+    const struct txn_sweep_work work = {storage_batch_new(store->engine), clear_steps(store), true};
+    struct txn_sweep result = {0};
+    enum status status = txn_sweep_clears(view, &span, work, &result);
+    txn_sweep_done(&result);
+    storage_batch_free(work.batch);
+    return status;
+}
+
 static void note_removed(void *ctx, struct slice key, uint64_t deleted_ts) {
     range_forgotten_note(ctx, key, deleted_ts);
 }
 
 /* Sweeps into the round's batch, and notes in the summary what goes. */
 static enum status remove_keys(struct range_replica *replica, const struct txn_span *span,
-                               struct txn_sweep *ret_result) {
+                               bool of_clears, struct txn_sweep *ret_result) {
     struct storage_engine *engine = replica->worker->store->engine;
     struct range_forgotten *summary = &replica->range_state.forgotten;
     struct range_forgotten_edit *edit = NULL;
@@ -160,8 +190,11 @@ static enum status remove_keys(struct range_replica *replica, const struct txn_s
         replica->apply.record_changed = true;
     }
     *ret_result = (struct txn_sweep){.on_found = edit ? note_removed : NULL, .ctx = edit};
+    const struct txn_sweep_work work = {replica->worker->apply.batch,
+                                        clear_steps(replica->worker->store), false};
     enum status status =
-        txn_sweep(engine, span, RANGE_SWEEP_APPLIED_MAX, replica->worker->apply.batch, ret_result);
+        of_clears ? txn_sweep_clears(engine, span, work, ret_result)
+                  : txn_sweep(engine, span, RANGE_SWEEP_APPLIED_MAX, work.batch, ret_result);
     if (edit) range_forgotten_edit_end(edit);
     return status;
 }
@@ -193,17 +226,18 @@ static enum status sweep(struct range_replica *replica, const struct range_safe_
     const struct range_store *store = replica->worker->store;
     struct storage_fetched *fetched = replica->apply.fetched;
     struct txn_want want = {TXN_WANT_INTERVAL, span->start, span->end, span->safe_point};
-    if (slice_compare(span->start, span->end) >= 0) return STATUS_OK;
-    enum status status = fetched ? STATUS_OK : rehearse(store, store->cached, &want);
+    range_fetch_fn *read = change->sweeps_clears ? rehearse_clears : rehearse;
+    if (span->end.len > 0 && slice_compare(span->start, span->end) >= 0) return STATUS_OK;
+    enum status status = fetched ? STATUS_OK : read(store, store->cached, &want);
     if (status == STATUS_BUSY) {
-        struct range_fetch *fetch = range_fetch_new(store, rehearse);
+        struct range_fetch *fetch = range_fetch_new(store, read);
         (void)range_fetch_add(fetch, &want); /* the only one */
         range_fetch_submit(replica, fetch);
     }
     if (status != STATUS_OK) return status;
     struct txn_sweep result;
     begin_summary(replica, change);
-    status = remove_keys(replica, span, &result);
+    status = remove_keys(replica, span, change->sweeps_clears, &result);
     metric_add(&metric_range_keys_swept_total, result.found);
     range_size_swept(replica, result.removed_bytes);
     if (status == STATUS_OK && result.next.len > 0) status = STATUS_TOO_LARGE;
@@ -217,7 +251,7 @@ void range_safe_point_apply(struct range_replica *replica, const struct raft_ent
     enum status status = decode(body, &change);
     if (status != STATUS_OK)
         range_apply_fail(replica, entry, "its safe point: %s", status_text(status));
-    if (change.first.len > 0) {
+    if (change.first.len > 0 || change.sweeps_clears) {
         struct buf behind = {0};
         struct txn_span span = swept_span(replica, &change, &behind);
         status = sweep(replica, &change, &span);

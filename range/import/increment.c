@@ -11,6 +11,7 @@
 #include "range/gc/gc.h"
 #include "range/read/read.h"
 #include "range/size/size.h"
+#include "storage/clears/clears.h"
 #include "txn/evaluate.h"
 
 enum status range_increment_check(struct slice body, struct buf *why) {
@@ -42,6 +43,9 @@ static uint64_t write_rows(struct range_replica *replica, const struct range_imp
 static void take(struct range_replica *replica, const struct range_import *increment) {
     replica->apply.state.last_commit_ts = increment->begun_ts;
     const uint64_t deletions = write_rows(replica, increment);
+    storage_clears_written_in(replica->worker->store->engine, replica->worker->apply.batch,
+                              slice_from_buf(&replica->descriptor.start),
+                              slice_from_buf(&replica->descriptor.end));
     replica->apply.generation = 0;
     txn_apply_forget(replica->worker->apply.txn);
     range_effects_forget(replica);

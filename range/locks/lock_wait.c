@@ -145,8 +145,9 @@ void range_lock_wait_command(struct range_pending *pending, struct slice command
         again->has_waited = true;
         again->reserves = pending->reserves;
         pending->reserves = false;
-        if (pending->has_waited &&
-            replica->worker->now_us >= pending->admitted_us + RANGE_LOCK_PATIENCE_US)
+        if (again->written.has_span ||
+            (pending->has_waited &&
+             replica->worker->now_us >= pending->admitted_us + RANGE_LOCK_PATIENCE_US))
             range_reservation_make(again);
         wait(again, detail);
     }
@@ -224,7 +225,7 @@ static bool would_lock(const struct txn_command *command, struct slice key) {
             return true;
     }
     for (uint32_t i = 0; i < command->op_count; i++)
-        if (slice_equal(command->ops[i].key, key)) return true;
+        if (txn_op_writes(&command->ops[i], key)) return true;
     return false;
 }
 

@@ -4,6 +4,7 @@
  * the table of the worker that has the key's replica, and in no other. */
 #include "range/locks/internal.h"
 
+#include "storage/clears/clears.h"
 #include "txn/locks/locks.h"
 
 /* ---- keys that change hands ---- */
@@ -23,6 +24,9 @@ void range_locks_move(const struct range_replica *replica, struct range_worker *
 }
 
 void range_locks_forget(const struct range_replica *replica) {
+    storage_clears_forget(replica->worker->store->engine,
+                          slice_from_buf(&replica->descriptor.start),
+                          slice_from_buf(&replica->descriptor.end));
     txn_locks_clear(replica->worker->locks, slice_from_buf(&replica->descriptor.start),
                     slice_from_buf(&replica->descriptor.end));
 }

@@ -140,12 +140,24 @@ static void on_head(void *ctx, struct slice counter, uint64_t ts) {
     range_watch_wake_head(ctx, counter, ts);
 }
 
+/* The chain ends here, so whoever asks about an earlier time has to read the engine. */
+static void on_span(void *ctx, struct slice start, struct slice end, uint64_t ts) {
+    struct range_replica *replica = ctx;
+    range_watch_wake_span(replica, start, end);
+    if (ts == 0) return;
+    replica->effects->newest = 0;
+    replica->effects->highest_ts = max_u64(replica->effects->highest_ts, ts);
+    replica->apply.generation = 0;
+    range_permit_end(replica);
+}
+
 static struct slice first_written(void *ctx, const struct txn_guard *guard, uint64_t *recalled);
 
 void range_effects_observe(struct range_replica *replica, struct txn_span *span) {
     static const struct txn_observer observer = {.wrote = on_version,
                                                  .lock_changed = on_lock,
                                                  .head_changed = on_head,
+                                                 .span_changed = on_span,
                                                  .recorded = on_request_record,
                                                  .read_lock_changed = on_read_lock,
                                                  .first_written = first_written};

@@ -132,11 +132,23 @@ static bool read_row(struct fetch *fetch, enum storage_family family,
     return status != STATUS_NOT_FOUND && range_export_page_check(fetch->page, status);
 }
 
+/* Whether a clear has deleted the key at that place. */
+static bool is_cleared(struct fetch *fetch, const struct range_export_row *place) {
+    struct mvcc_version version;
+    const enum status status =
+        mvcc_get(&fetch->page->reader, place->key, place->ts, &fetch->stored, &version);
+    return status != STATUS_NOT_FOUND && range_export_page_check(fetch->page, status) &&
+           version.kind == MVCC_DELETE && version.commit_ts == place->ts;
+}
+
 /* The effect lies above the safe point, so its version is there. */
 static void fetch_version(struct fetch *fetch, const struct range_export_row *place) {
+    static const uint8_t deletion = MVCC_DELETE;
     struct range_export_page *page = fetch->page;
     if (read_row(fetch, STORAGE_DATA, place))
         range_export_page_add_version(page, place->key, place->ts, slice_from_buf(&fetch->stored));
+    else if (is_cleared(fetch, place))
+        range_export_page_add_version(page, place->key, place->ts, slice_make(&deletion, 1));
     else
         range_export_page_check(page, STATUS_CORRUPTION);
 }

@@ -2,6 +2,7 @@
 #include "range/read/export_page.h"
 
 #include "base/numbers.h"
+#include "storage/clears/clears.h"
 
 /* Stepping from row to row is cheaper than a seek for about this many. */
 #define STEPS_BEFORE_SEEK 8U
@@ -58,6 +59,9 @@ static void open_cursor(struct scan *scan, struct cursor *cursor, enum storage_f
     cursor->iterator = reader->snapshot ? storage_iterator_new(reader->engine, reader->snapshot,
                                                                family, span.begin, span.end)
                                         : storage_iterator_new_uncached(reader->engine, &span);
+    if (family == STORAGE_DATA)
+        cursor->iterator = storage_iterator_with_clears(
+            cursor->iterator, &span, storage_clears_of(reader->engine, reader->snapshot));
     cursor->head_bytes = family == STORAGE_META ? 1 : 0;
     if (family == STORAGE_META && page->start.len > 0 && page->from.id.len > 0) {
         buf_append(&begin, page->from.id);

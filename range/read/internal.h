@@ -306,6 +306,7 @@ bool range_watch_is_closed_by_rounds(const struct range_pending *pending);
 void range_watch_set_closed_by_rounds(struct range_pending *pending, bool closed);
 /* The command that is being applied changes the key or its locks: the key's watches become due. */
 void range_watch_wake_key(struct range_replica *replica, struct slice key);
+void range_watch_wake_span(struct range_replica *replica, struct slice first, struct slice last);
 /* The same for the head of its journal at that timestamp. */
 void range_watch_wake_head(struct range_replica *replica, struct slice counter, uint64_t ts);
 /* Likewise for its records or its locks for reading, which concern only watches that export. */

@@ -122,11 +122,15 @@ void range_watch_wake_key(struct range_replica *replica, struct slice key) {
     range_watch_wake_exporting(replica, key);
 }
 
+void range_watch_wake_span(struct range_replica *replica, struct slice first, struct slice last) {
+    wake_covering(replica, &replica->watches->index, first, last);
+    wake_covering(replica, &replica->watches->exporting, first, last);
+}
+
 void range_watch_wake_head(struct range_replica *replica, struct slice counter, uint64_t ts) {
     if (list_empty(&replica->watches->asleep)) return;
     struct arena arena = {.block_bytes = TXN_KEY_BYTES_MAX};
     struct slice last = txn_journal_key(&arena, counter, (struct txn_journal_name){.version = ts});
-    wake_covering(replica, &replica->watches->index, counter, last);
-    wake_covering(replica, &replica->watches->exporting, counter, last);
+    range_watch_wake_span(replica, counter, last);
     arena_done(&arena);
 }

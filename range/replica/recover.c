@@ -9,6 +9,7 @@
 #include "range/node/node.h"
 #include "range/size/size.h"
 #include "range/snapshot/snapshot.h"
+#include "storage/clears/clears.h"
 #include "storage/engine_impl.h"
 #include "storage/shared_log.h"
 
@@ -158,6 +159,7 @@ static enum status write_recovered(struct recovery *recovery, struct buf *error)
 }
 
 enum status range_recover(struct range_store *store, struct buf *error) {
+    storage_clears_forget(store->engine, SLICE_EMPTY, SLICE_EMPTY); /* of an earlier store */
     struct recovery recovery = {.store = store, .batch = storage_batch_new(store->engine)};
     enum status status = recover_shared_logs(store, error);
     if (status == STATUS_OK) status = recover_positions(&recovery, error);

@@ -35,6 +35,7 @@ void range_in_flight_note(struct range_pending *pending, const struct txn_comman
     struct range_written_keys *keys = &pending->written;
     ASSERT(keys->count == 0);
     keys->count = command->op_count;
+    keys->has_span = txn_ops_have_clear(command->ops, command->op_count);
     if (keys->count > RANGE_WRITTEN_KEYS_FEW)
         keys->many = memory_alloc(keys->count * sizeof(uint16_t));
     uint16_t *slots = keys->many ? keys->many : keys->few;
@@ -100,12 +101,15 @@ void range_in_flight_enter(const struct range_pending *pending) {
         _Atomic uint64_t *word = word_of(replica, slots[i]);
         atomic_store_explicit(word, atomic_load(word) | bit_of(slots[i]), memory_order_relaxed);
     }
+    if (pending->written.has_span) add_waiting(&own->spans, 1);
     add_waiting(&own->all, 1);
     count_at(replica->worker, pending);
 }
 
 void range_in_flight_leave(const struct range_pending *pending, uint64_t stamped_ts) {
     end_waiting(&pending->replica->commands->in_flight.all, stamped_ts);
+    if (pending->written.has_span)
+        end_waiting(&pending->replica->commands->in_flight.spans, stamped_ts);
     uncount(pending, stamped_ts);
 }
 
@@ -130,6 +134,7 @@ bool range_in_flight_has_any(const struct range_replica *replica) {
 
 bool range_in_flight_may_have(const struct range_replica *replica, struct slice key) {
     if (!range_in_flight_has_any(replica)) return false;
+    if (is_busy(&replica->commands->in_flight.spans, replica)) return true;
     const uint16_t slot = slot_of(key);
     return may_have_written(replica, slot) &&
            is_busy(&replica->worker->commands->in_flight[slot], replica);
@@ -143,7 +148,8 @@ enum range_flight range_in_flight(const struct range_replica *replica, const str
     const bool has_asked = own->all.waiting > 0 && worker->oracle.answered < worker->oracle.asked;
     const bool has_logged = own->all.stamped_ts > applied_ts;
     if (!has_asked && !has_logged) return RANGE_FLIGHT_NONE;
-    bool is_in_log = false;
+    if (has_asked && own->spans.waiting > 0) return RANGE_FLIGHT_ASKED;
+    bool is_in_log = own->spans.stamped_ts > applied_ts;
     for (uint32_t i = 0; i < count; i++) {
         const uint16_t at = slot_of(keys[i]);
         const struct range_in_flight_slot *slot = &worker->commands->in_flight[at];

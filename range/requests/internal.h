@@ -80,7 +80,8 @@ struct range_in_flight_slot {
 
 /* Of a replica. */
 struct range_in_flight {
-    struct range_in_flight_slot all; /* which counts commands, of this leadership */
+    struct range_in_flight_slot all;   /* which counts commands, of this leadership */
+    struct range_in_flight_slot spans; /* likewise, those that may write any key */
     _Atomic uint64_t written[RANGE_IN_FLIGHT_FILTER_WORDS];
     uint64_t moved_ts; /* up to here, its commands are in the slots of another worker */
 };

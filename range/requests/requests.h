@@ -44,6 +44,7 @@ enum range_pending_state {
 /* The keys that a command writes, as slots of in_flight.c. */
 struct range_written_keys {
     uint32_t count;
+    bool has_span; /* it may write any key of its range */
     uint16_t few[RANGE_WRITTEN_KEYS_FEW];
     uint16_t *many; /* owned; NULL: they are few */
 };

@@ -212,6 +212,12 @@ static bool check_command(const struct admission *call, const struct txn_command
     const struct range_descriptor *descriptor = &call->replica->descriptor;
     struct buf text = {0};
     enum status status = txn_command_check(command, &text);
+    if (status == STATUS_OK && txn_ops_have_clear(command->ops, command->op_count) &&
+        !range_store_has(call->worker->store, FEATURE_CLEARS)) {
+        buf_printf(&text,
+                   "a clear needs cluster version 11; finalize the upgrade, or use delete-span");
+        status = STATUS_INVALID;
+    }
     if (status == STATUS_OK && !concerns(descriptor, command)) {
         buf_printf(&text, "the command has a key outside of ");
         describe_span(&text, descriptor);

@@ -113,7 +113,7 @@ static void refuse_too_many_pieces(struct router_call *call) {
     struct buf text = {0};
     buf_printf(&text,
                "the write has more than %u guards and operations, as an interval counts once "
-               "for each range that it lies in; guard fewer or shorter intervals",
+               "for each range that it lies in; guard or clear fewer or shorter intervals",
                TXN_COMMAND_PARTS_MAX);
     if (router_call_part(call)->uncertain)
         router_call_abandon(call, slice_from_buf(&text));

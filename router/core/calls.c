@@ -116,7 +116,18 @@ void router_call_finish(struct router_call *call, const struct router_reply *rep
     call_recycle(call);
 }
 
+static void refuse_protected(struct router_call *call, struct slice key) {
+    struct buf text = {0};
+    range_protected_explain(call->router->config.protected_prefix, key, &text);
+    router_call_fail(call, ROUTER_INVALID, slice_from_buf(&text));
+    buf_done(&text);
+}
+
 void router_call_answer(struct router_call *call, const struct txn_outcome *outcome) {
+    if (outcome->result == TXN_REFUSED_PROTECTED && call->service == CALL_CLIENT) {
+        refuse_protected(call, outcome->detail);
+        return;
+    }
     const bool was_in_doubt = call->op == ROUTER_WRITE && router_call_part(call)->uncertain;
     router_call_finish(call, &(struct router_reply){.code = ROUTER_OK,
                                                     .outcome = outcome,

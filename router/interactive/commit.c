@@ -5,6 +5,7 @@
 #include "router/interactive/reads.h"
 #include "router/reply_text.h"
 #include "txn/locks/fence.h"
+#include "txn/reserved.h"
 
 /* ---- the outcome ---- */
 
@@ -171,11 +172,20 @@ static void on_commit(void *ctx, const struct router_reply *reply) {
 
 /* ---- the write ---- */
 
+static void guard_cleared(struct router_txn *txn, const struct txn_op *clear) {
+    const struct slice end = txn_key_is_reserved(clear->value) ? SLICE_EMPTY : clear->value;
+    router_read_set_cover(&txn->reads, (struct router_interval){clear->key, end}, +1);
+}
+
 /* A transaction that has read nothing has no snapshot: it begins when it commits. */
 static void guard_writes(struct router_txn *txn) {
     if (txn->start_ts == 0) return;
-    for (const struct router_buffered *write = txn->writes.last; write; write = write->previous)
-        router_txn_guard_key(txn, write->op.key);
+    for (const struct router_buffered *write = txn->writes.last; write; write = write->previous) {
+        if (write->op.kind == TXN_OP_CLEAR)
+            guard_cleared(txn, &write->op);
+        else
+            router_txn_guard_key(txn, write->op.key);
+    }
 }
 
 /* The pass names a key that the user may read. */
@@ -251,7 +261,7 @@ static void send_commit(struct router_txn *txn) {
 /* Who holds locks must not wait for others as a write does: no deadlock would be seen there. */
 static void lock_writes(struct router_txn *txn) {
     for (const struct router_buffered *write = txn->writes.last; write; write = write->previous)
-        router_txn_want_lock(txn, write->op.key);
+        if (write->op.kind != TXN_OP_CLEAR) router_txn_want_lock(txn, write->op.key);
 }
 
 void router_txn_commit(struct router_txn *txn, router_txn_done_fn *done, void *ctx) {

@@ -152,7 +152,11 @@ static bool charge_write(struct router_txn *txn, const struct txn_op *op) {
 void router_txn_write(struct router_txn *txn, const struct txn_op *op) {
     struct txn_op copy = *op;
     const struct txn_command alone = {.op_count = 1, .ops = &copy};
-    if (router_txn_may_write(txn) && router_txn_check_command(txn, &alone) && charge_write(txn, op))
+    if (!router_txn_may_write(txn) || !router_txn_check_command(txn, &alone)) return;
+    if (op->kind == TXN_OP_CLEAR && router_buffer_clear_count(&txn->writes) == TXN_CLEARS_MAX)
+        router_txn_end(txn, ROUTER_TXN_TOO_LARGE,
+                       SLICE_LITERAL("a transaction can clear at most 100 spans"));
+    else if (charge_write(txn, op))
         router_buffer_add(&txn->writes, &txn->arena, op);
 }
 

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "router/interactive/interactive.h"
+#include "txn/reserved.h"
 
 static struct router_buffered *write_of(const struct bytesmap_node *node) {
     return node ? CONTAINER_OF(node, struct router_buffered, by_key) : NULL;
@@ -15,21 +16,48 @@ void router_buffer_done(struct router_write_buffer *buffer) {
     bytesmap_done(&buffer->by_key);
 }
 
+static const struct router_buffered *last_clear(const struct router_buffered *write) {
+    return write ? write->clear : NULL;
+}
+
+/* The last clear of the key, up to that write; NULL: there is none. */
+static const struct router_buffered *clear_of(const struct router_buffered *write,
+                                              struct slice key) {
+    const struct router_buffered *clear = last_clear(write);
+    while (clear && !txn_op_writes(&clear->op, key))
+        clear = last_clear(clear->previous);
+    return clear;
+}
+
+uint32_t router_buffer_clear_count(const struct router_write_buffer *buffer) {
+    uint32_t count = 0;
+    for (const struct router_buffered *clear = last_clear(buffer->last); clear;
+         clear = last_clear(clear->previous))
+        count++;
+    return count;
+}
+
 void router_buffer_add(struct router_write_buffer *buffer, struct arena *arena,
                        const struct txn_op *op) {
     struct router_buffered *write = arena_alloc(arena, sizeof(*write));
-    struct router_buffered *shadowed = write_of(bytesmap_remove(&buffer->by_key, op->key));
+    const bool is_clear = op->kind == TXN_OP_CLEAR;
+    const struct router_buffered *clear = clear_of(buffer->last, op->key);
+    struct router_buffered *shadowed =
+        is_clear ? NULL : write_of(bytesmap_remove(&buffer->by_key, op->key));
     *write = (struct router_buffered){.op = *op,
                                       .serial = ++buffer->serial,
                                       .previous = buffer->last,
                                       .shadowed = shadowed,
                                       .older = buffer->newest,
+                                      .clear = is_clear ? write : last_clear(buffer->last),
                                       .first = write};
     write->op.key = arena_copy(arena, op->key);
     write->op.value = arena_copy(arena, op->value);
     write->op.escrow = txn_op_traits(op->kind)->adds; /* nobody is told its result */
-    if (shadowed && txn_op_traits(op->kind)->computes) write->first = shadowed->first;
-    bytesmap_put(&buffer->by_key, &write->by_key, write->op.key);
+    if (shadowed && txn_op_traits(op->kind)->computes &&
+        (!clear || clear->serial < shadowed->serial))
+        write->first = shadowed->first;
+    if (!is_clear) bytesmap_put(&buffer->by_key, &write->by_key, write->op.key);
     buffer->last = buffer->newest = write;
     buffer->count++;
 }
@@ -37,7 +65,8 @@ void router_buffer_add(struct router_write_buffer *buffer, struct arena *arena,
 void router_buffer_drop_after(struct router_write_buffer *buffer, uint64_t serial) {
     while (buffer->last && buffer->last->serial > serial) {
         struct router_buffered *write = buffer->last, *shadowed = write->shadowed;
-        (void)bytesmap_remove(&buffer->by_key, write->op.key); /* it is `write` */
+        if (write->clear != write)
+            (void)bytesmap_remove(&buffer->by_key, write->op.key); /* it is `write` */
         if (shadowed) bytesmap_put(&buffer->by_key, &shadowed->by_key, shadowed->op.key);
         buffer->last = write->previous;
         buffer->count--;
@@ -54,7 +83,8 @@ struct router_buffered *router_buffer_find(const struct router_write_buffer *buf
 
 bool router_buffer_hides(const struct router_write_buffer *buffer, struct slice key) {
     const struct router_buffered *write = write_of(bytesmap_get(&buffer->by_key, key));
-    return write && !txn_op_traits(write->first->op.kind)->computes;
+    return (write && !txn_op_traits(write->first->op.kind)->computes) ||
+           clear_of(buffer->last, key);
 }
 
 void router_page_span(const struct router_request *request, const struct router_reply *reply,
@@ -72,7 +102,8 @@ struct page {
     uint32_t row_limit, row_count;
     size_t byte_limit, bytes;
     struct range_row *rows;
-    struct slice no_number; /* a key whose operations give none */
+    const struct router_buffered *last; /* of the writes that it shows */
+    struct slice no_number;             /* a key whose operations give none */
 };
 
 /* Whether an insert finds a value, or an add keeps its bounds, shows only at the commit. */
@@ -98,7 +129,9 @@ static void compute_value(struct router_buffered *last, const struct range_row *
 
 /* `last` is the last write of the row's key; NULL: there is none. */
 static void apply_writes(struct page *page, struct router_buffered *last, struct range_row *row) {
-    if (!last || page->no_number.len > 0) return;
+    const struct router_buffered *clear = clear_of(page->last, row->key);
+    if (clear) *row = (struct range_row){.key = row->key};
+    if (!last || (clear && clear->serial > last->serial) || page->no_number.len > 0) return;
     if (!last->has_value || last->row_version != row->version)
         compute_value(last, row, page->arena);
     if (!last->has_value && !page->keys_only) page->no_number = row->key;
@@ -119,6 +152,7 @@ static void overlay_get(struct page *page, const struct router_write_buffer *buf
                         const struct router_request *request, const struct router_reply *reply) {
     page->rows = ARENA_NEW_ARRAY(page->arena, struct range_row, reply->row_count);
     page->row_limit = reply->row_count;
+    page->last = buffer->last;
     for (uint32_t i = 0; i < reply->row_count && i < request->key_count; i++) {
         struct range_row row = reply->rows[i];
         row.key = request->keys[i];
@@ -147,7 +181,7 @@ static size_t written_within(struct router_buffered *last, struct router_interva
         all++;
     struct router_buffered **writes = ARENA_NEW_ARRAY(arena, struct router_buffered *, all + 1);
     for (struct router_buffered *write = last; write; write = write->previous)
-        if (slice_compare(write->op.key, interval.start) >= 0 &&
+        if (write->clear != write && slice_compare(write->op.key, interval.start) >= 0 &&
             (interval.end.len == 0 || slice_compare(write->op.key, interval.end) < 0))
             writes[count++] = write;
     qsort_r(writes, count, sizeof(struct router_buffered *), compare_writes, &direction);
@@ -158,11 +192,26 @@ static size_t written_within(struct router_buffered *last, struct router_interva
     return key_count;
 }
 
+/* A page that ends within a clear reaches to the end of that. */
+static void pass_cleared(const struct router_buffered *last, const struct router_request *request,
+                         struct router_reply *reply) {
+    const struct router_buffered *clear = reply->more ? clear_of(last, reply->resume) : NULL;
+    if (!clear) return;
+    reply->resume = request->reverse ? clear->op.key : clear->op.value;
+    if (request->reverse)
+        reply->more = slice_compare(request->start, reply->resume) < 0;
+    else
+        reply->more = slice_compare(reply->resume, txn_users_end(request->end)) < 0;
+    if (!reply->more) reply->resume = SLICE_EMPTY;
+}
+
 static void overlay_scan(struct page *page, struct router_buffered *last,
                          const struct router_request *request, struct router_reply *reply) {
     const int direction = request->reverse ? -1 : 1;
     struct router_interval span;
     struct router_buffered **writes;
+    page->last = last;
+    pass_cleared(last, request, reply);
     router_page_span(request, reply, &span.start, &span.end);
     const size_t key_count = written_within(last, span, direction, page->arena, &writes);
     page->rows = ARENA_NEW_ARRAY(page->arena, struct range_row, reply->row_count + key_count + 1);
@@ -175,10 +224,8 @@ static void overlay_scan(struct page *page, struct router_buffered *last,
             order = direction * slice_compare(reply->rows[stored].key, writes[own]->op.key);
         struct range_row row = {0};
         if (order <= 0) row = reply->rows[stored++];
-        if (order >= 0) {
-            row.key = writes[own]->op.key;
-            apply_writes(page, writes[own++], &row);
-        }
+        if (order >= 0) row.key = writes[own]->op.key;
+        apply_writes(page, order >= 0 ? writes[own++] : NULL, &row);
         if (row.version == 0 || append_row(page, &row, row.key.len)) continue;
         reply->more = true;
         reply->resume = request->reverse ? page->rows[page->row_count - 1].key : row.key;

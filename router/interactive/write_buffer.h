@@ -14,9 +14,10 @@ struct router_buffered {
     struct bytesmap_node by_key; /* while it is the newest of its key */
     struct txn_op op;
     uint64_t serial;
-    struct router_buffered *previous; /* of any key */
-    struct router_buffered *shadowed; /* the previous one of its key */
-    struct router_buffered *older;    /* as `previous`, but it may have been dropped before */
+    struct router_buffered *previous;    /* of any key */
+    struct router_buffered *shadowed;    /* the previous one of its key */
+    struct router_buffered *older;       /* as `previous`, but it may have been dropped before */
+    const struct router_buffered *clear; /* the last one up to this write; NULL: there is none */
     /* From this one on, the writes of its key make up the value: all others compute on it. */
     const struct router_buffered *first;
     bool has_value;
@@ -40,6 +41,8 @@ void router_buffer_drop_after(struct router_write_buffer *buffer, uint64_t seria
 /* Also one that was dropped. NULL: no write has that serial. */
 struct router_buffered *router_buffer_find(const struct router_write_buffer *buffer,
                                            uint64_t serial);
+/* Of the writes that are not dropped. */
+uint32_t router_buffer_clear_count(const struct router_write_buffer *buffer);
 /* Whether a read of the key shows nothing of what is stored. */
 bool router_buffer_hides(const struct router_write_buffer *buffer, struct slice key);
 /* Lays the writes over the answer to a GET or SCAN, within the limits of the request; the new rows

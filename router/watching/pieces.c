@@ -176,19 +176,14 @@ static size_t report_backlog(const struct router_watch *watch) {
 /* Half of the room is made free, so that the next events do not cause the same work again. */
 void router_pieces_fit_backlog(struct router_watch *watch) {
     size_t room = report_backlog(watch), oldest_bytes = 0;
-    if (watch->backlog.bytes <= room) return;
+    if (watch->backlog.bytes <= room || watch_is_amid_large(watch)) return;
     uint64_t horizon = router_held_trim(&watch->backlog, room / 2, &oldest_bytes);
-    bool is_large = oldest_bytes > ROUTER_WATCH_TRANSACTION_BYTES_MAX;
-    if (is_large && watch->events->part) {
+    if (oldest_bytes > watch->transaction_bytes_max) {
         watch->large_version = router_held_drop_waiting(&watch->backlog);
         horizon = watch->large_version - 1;
     }
     if (horizon < watch->horizon) lower_horizon(watch, horizon);
     (void)report_backlog(watch); /* what is left cannot be dropped */
-    if (is_large && !watch->events->part)
-        end(watch, 0,
-            SLICE_LITERAL("the events of one transaction take more than 64 MiB, which an ordered "
-                          "watch cannot hold; watch without previous values, or fewer keys"));
 }
 
 /* ---- answers ---- */
@@ -206,7 +201,7 @@ static bool tell_part(struct router_watch *watch, const struct range_watch_answe
 /* False: the client has no room for the events. */
 static bool take_events(struct router_watch *watch, const struct range_watch_answer *answer) {
     if (answer->rows.len > 0) return watch->events->exported(watch->ctx, answer->rows);
-    if (answer->event_count > 0 && watch->horizon == watch->large_version)
+    if (answer->event_count > 0 && watch_is_amid_large(watch) && watch->events->part)
         return tell_part(watch, answer);
     bool (*take)(void *, const struct range_event *, uint32_t) =
         watch->ordered ? watch->events->may_hold : watch->events->changed;
@@ -376,10 +371,24 @@ static void cut_by_cache(struct watch_piece *piece) {
         cut(piece, slice_from_buf(&route->descriptor.end));
 }
 
+static const struct watch_piece *first_unfinished(const struct router_watch *watch) {
+    LIST_FOR_EACH (link, &watch->pieces)
+        if (watch_piece_of(link)->position.after < watch->horizon) return watch_piece_of(link);
+    return NULL;
+}
+
+/* A transaction that is too large to hold is fetched piece by piece, as fast as it is told. */
+static bool must_wait(const struct watch_piece *piece) {
+    const struct router_watch *watch = piece->watch;
+    if (!watch_is_amid_large(watch) || watch->events->part) return false;
+    return watch->backlog.waiting.count > 0 || piece != first_unfinished(watch);
+}
+
 static void ask(struct watch_piece *piece) {
     const struct router_watch *watch = piece->watch;
     const struct router *router = watch->router;
-    if (watch->held || watch->over || piece->position.after >= watch->horizon) return;
+    if (watch->held || watch->over || piece->position.after >= watch->horizon || must_wait(piece))
+        return;
     cut_by_cache(piece);
     struct range_watch_question question = {.position = piece->position,
                                             .previous_values = watch->previous_values,

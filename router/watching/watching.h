@@ -63,7 +63,7 @@ struct router_watch {
     /* ---- ordered watches ---- */
     bool ordered;
     struct held_events backlog;
-    size_t backlog_bytes_max;
+    size_t backlog_bytes_max, transaction_bytes_max;
     /* Events above it were dropped for lack of room, and are asked for again once all up to it are
      * told. UINT64_MAX: none were. */
     uint64_t horizon;
@@ -75,6 +75,10 @@ struct router_watch {
 
 static inline struct watch_piece *watch_piece_of(struct list_node *link) {
     return CONTAINER_OF(link, struct watch_piece, link);
+}
+
+static inline bool watch_is_amid_large(const struct router_watch *watch) {
+    return watch->horizon == watch->large_version;
 }
 
 static inline void watch_wake_at(struct router_watch *watch, uint64_t at_us) {

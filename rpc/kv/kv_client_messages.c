@@ -85,6 +85,12 @@ Flotilla__V1__Operation *kv_op_to_proto(struct arena *arena, const struct txn_op
         op->action_case = FLOTILLA__V1__OPERATION__ACTION_ADD;
         op->add = write_add(arena, from);
         break;
+    case TXN_OP_CLEAR:
+        op->action_case = FLOTILLA__V1__OPERATION__ACTION_CLEAR;
+        op->clear = KV_NEW(arena, Flotilla__V1__Clear, flotilla__v1__clear);
+        op->clear->end = rpc_bytes_from_slice(from->value);
+        op->clear->as_of = from->as_of;
+        break;
     case TXN_OP_MAX:
         op->action_case = FLOTILLA__V1__OPERATION__ACTION_MAX;
         op->max = from->number;

@@ -5,6 +5,7 @@
 #include "router/reply_text.h"
 #include "rpc/kv/amounts.h"
 #include "rpc/kv/kv_service.h"
+#include "txn/reserved.h"
 #include "txn/safeguards.h"
 
 _Static_assert((int)FLOTILLA__V1__REFUSAL__REFUSAL_GUARD == (int)TXN_REFUSED_GUARD &&
@@ -267,6 +268,18 @@ static bool read_add(const Flotilla__V1__Add *add, struct txn_op *op, struct buf
            read_bound(add->maximum, txn_add_most(op), &op->maximum, error);
 }
 
+static bool read_clear(const Flotilla__V1__Operation *from, struct txn_op *op, struct buf *error) {
+    if (from->clear->end.len == 0 && !from->clear->to_last_key) {
+        buf_printf(error, "the span has no end; to clear up to the last key, set to_last_key");
+        return false;
+    }
+    *op = txn_clear_op(op->key, rpc_slice_from_bytes(from->clear->end));
+    op->as_of = from->clear->as_of;
+    op->ttl_ms = from->ttl_ms; /* it is refused */
+    if (from->may_damage_ledgers) txn_op_consent(op);
+    return true;
+}
+
 bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct txn_op *op,
                       struct buf *error) {
     *op = (struct txn_op){.key = rpc_slice_from_bytes(from->key), .ttl_ms = from->ttl_ms};
@@ -286,6 +299,8 @@ bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct 
         return true;
     case FLOTILLA__V1__OPERATION__ACTION_ADD:
         return read_add(from->add, op, error);
+    case FLOTILLA__V1__OPERATION__ACTION_CLEAR:
+        return read_clear(from, op, error);
     case FLOTILLA__V1__OPERATION__ACTION_MAX:
         op->kind = TXN_OP_MAX;
         op->number = from->max;

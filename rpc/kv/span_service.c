@@ -13,17 +13,19 @@
 /* A server does not learn that a unary call was cancelled, so this bounds what goes on unwanted. */
 #define TIMEOUT_US_MAX 30000000u
 #define BRIEF_US_MAX 2000000u
+#define PAGES_MIN 16U
 
 struct span_call {
     struct kv_caller caller;
     struct router_span_delete deletion;
     uint64_t last_check_us; /* no scan of the check begins later */
     uint64_t last_scan_us;  /* no portion begins later, so that the last one has time to end */
+    uint64_t page_us;       /* of a count, so that several fit into the call */
     uint64_t deadline_us;   /* a little before the caller's */
     size_t charged_bytes;   /* for the page that is being deleted */
     bool only_dates;        /* it deletes nothing, and answers with the `as_of` of its first scan */
-    bool answered_once;     /* a request behind the check has succeeded */
-    bool has_written;       /* the last request was a portion */
+    bool answered_once;     /* a request behind the date and the check has succeeded */
+    bool has_written;       /* the last request was a write */
 };
 
 static void span_call_free(struct span_call *call) {
@@ -45,6 +47,7 @@ static void answer(struct span_call *call) {
     response.deleted = deletion->deleted;
     response.portions = deletion->portions;
     response.as_of = deletion->as_of;
+    response.cleared_at = deletion->cleared_at;
     response.more = !deletion->finished;
     if (response.more) response.resume = rpc_bytes_from_slice(slice_from_buf(&deletion->start));
     rpc_call_reply_message(call->caller.call, &response.base);
@@ -53,10 +56,11 @@ static void answer(struct span_call *call) {
 
 static void fail(struct span_call *call, const struct router_reply *reply) {
     struct arena arena = {0};
-    const char *advice = reply->code == ROUTER_UNKNOWN
-                             ? ": one portion may be gone, and repeating the call is safe"
-                             : "";
+    const char *advice =
+        reply->code == ROUTER_UNKNOWN ? ": keys may be gone, and repeating the call is safe" : "";
     struct buf text = {0};
+    if (call->deletion.cleared_at > 0)
+        buf_printf(&text, "the keys are deleted, but could not be counted: ");
     buf_printf(&text, "%s%s", kv_printable(&arena, reply->text), advice);
     const struct rpc_status status = {kv_code_from_router(reply->code), slice_from_buf(&text),
                                       kv_reason_of(reply), reply->retry_after_us};
@@ -87,9 +91,10 @@ static void go_on(struct span_call *call) {
         return;
     }
     request.deadline_us = scans && call->answered_once ? call->last_scan_us : call->deadline_us;
+    if (request.count_only) request.page_us = min_u64(request.page_us, call->page_us);
     if (call->deletion.check.scans) request.deadline_us = deadline_of_check(call);
     request.is_admitted = call->answered_once;
-    charge(call, router_span_delete_portion_bytes(&call->deletion));
+    charge(call, call->deletion.arena.used_bytes);
     kv_access_submit(&call->caller, &request, on_reply, call);
 }
 
@@ -100,12 +105,12 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
     charge(call, 0);
     struct router_span_check *check = &call->deletion.check;
     const bool is_of_check = check->scans;
-    call->has_written = call->deletion.portion.op_count > 0;
+    call->has_written = call->deletion.step == ROUTER_SPAN_WRITE;
+    const bool was_dating = call->deletion.step == ROUTER_SPAN_DATE;
     const struct router_reply taken = router_span_delete_take(&call->deletion, reply);
-    bool out_of_time =
-        taken.code == ROUTER_TIMEOUT && call->answered_once && call->deletion.portion.op_count == 0;
+    bool out_of_time = taken.code == ROUTER_TIMEOUT && call->answered_once && !call->has_written;
     if (taken.code == ROUTER_OK) {
-        call->answered_once = !is_of_check;
+        call->answered_once = !is_of_check && (!was_dating || call->only_dates);
         if (check->scans && rpc_loop_now_us(call->caller.backend->loop) >= call->last_check_us)
             router_span_check_done(check);
         go_on(call);
@@ -124,6 +129,7 @@ static void begin(const struct kv_backend *backend, struct rpc_call *rpc,
     struct span_call *call = MEMORY_NEW(struct span_call);
     call->caller = kv_caller_of_call(backend, rpc);
     access_policy_ref(call->caller.policy);
+    call->page_us = timeout_us / PAGES_MIN + 1;
     call->last_check_us = now_us + timeout_us / 4;
     call->last_scan_us = now_us + (rpc_call_is_brief(rpc) ? min_u64(timeout_us / 4, BRIEF_US_MAX)
                                                           : timeout_us * 3 / 4);
@@ -135,6 +141,7 @@ static void begin(const struct kv_backend *backend, struct rpc_call *rpc,
         .start = rpc_slice_from_bytes(request->start),
         .end = rpc_slice_from_bytes(request->end),
         .as_of = request->as_of,
+        .cleared_at = request->cleared_at,
         .has_consent = request->may_damage_ledgers,
         .protected_prefix = router_protected_prefix(backend->router),
         .nonce = {prng_seed_from_system(), prng_seed_from_system()}};

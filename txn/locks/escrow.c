@@ -39,6 +39,13 @@ static void exclude_repeated_keys(struct txn_evaluation *eval) {
 }
 
 /* A command of one range writes at once, unless others are open. */
+static void exclude_cleared_keys(const struct txn_evaluation *eval) {
+    const struct txn_op *ops = eval->command->ops;
+    for (uint32_t clear = 0; clear < eval->command->op_count; clear++)
+        for (uint32_t i = 0; ops[clear].kind == TXN_OP_CLEAR && i < eval->command->op_count; i++)
+            if (txn_op_writes(&ops[clear], ops[i].key)) eval->escrows[i] = false;
+}
+
 void txn_escrow_choose(struct txn_evaluation *eval) {
     const struct txn_command *command = eval->command;
     const struct txn_lock_filter any = {0};
@@ -51,6 +58,7 @@ void txn_escrow_choose(struct txn_evaluation *eval) {
                            (command->part || txn_span_locks_find(eval, op->key, &any, &lock));
     }
     exclude_repeated_keys(eval);
+    exclude_cleared_keys(eval);
 }
 
 /* ---- accepting ---- */

@@ -94,6 +94,9 @@ bool txn_locks_in_head(struct txn_locks *locks, struct slice counter, uint64_t t
     const struct txn_lock from = place_of(head.names);
     mutex_lock(&locks->mutex);
     const struct txn_lock *found = interval_in(locks, &head);
+    const struct txn_lock *clear = txn_lock_index_last(
+        &locks->by_key[CLEARS], &from, txn_lock_test_since(&(uint64_t){UINT64_MAX}));
+    if (!found && clear && slice_compare(head.names, clear->end) < 0) found = clear;
     for (int category = 0; category < INTERVALS && !found; category++) {
         const struct txn_lock *next = txn_lock_index_from(&locks->by_key[category], &from);
         if (is_below(next, head.end)) found = next;

@@ -65,8 +65,12 @@ void txn_lock_encode_row(struct buf *out, const struct txn_lock *lock) {
     }
     if (version == ROW_FORMAT_TRACKED) mvcc_meta_encode(out, &lock->meta);
     if (lock->kind == TXN_LOCK_PUT) buf_append(out, lock->value);
-    if (lock->kind == TXN_LOCK_INTERVAL) buf_append(out, lock->end);
-    if (lock->kind < TXN_LOCK_ESCROW) return;
+    if (lock->kind == TXN_LOCK_CLEAR) {
+        encode_u8(out, lock->is_vacant);
+        encode_varint(out, lock->as_of);
+    }
+    if (lock->kind == TXN_LOCK_INTERVAL || lock->kind == TXN_LOCK_CLEAR) buf_append(out, lock->end);
+    if (!txn_lock_is_add(lock)) return;
     txn_amount_encode(out, lock->delta);
     txn_amount_encode(out, lock->minimum);
     txn_amount_encode(out, lock->maximum);
@@ -100,13 +104,20 @@ enum status txn_lock_decode_row(struct slice row, struct txn_lock *ret_lock) {
         lock.meta = mvcc_meta_decode(&in);
     }
     if (lock.kind == TXN_LOCK_PUT) lock.value = decode_fixed(&in, decoder_left(&in));
-    if (lock.kind == TXN_LOCK_INTERVAL) lock.end = decode_fixed(&in, decoder_left(&in));
-    if (lock.kind >= TXN_LOCK_ESCROW) {
+    if (lock.kind == TXN_LOCK_CLEAR) {
+        const uint8_t is_vacant = decode_u8(&in);
+        if (is_vacant > 1 || version != ROW_FORMAT_VERSION) return STATUS_CORRUPTION;
+        lock.is_vacant = is_vacant;
+        lock.as_of = decode_varint(&in);
+    }
+    if (lock.kind == TXN_LOCK_INTERVAL || lock.kind == TXN_LOCK_CLEAR)
+        lock.end = decode_fixed(&in, decoder_left(&in));
+    if (txn_lock_is_add(&lock)) {
         lock.delta = txn_amount_decode(&in);
         lock.minimum = txn_amount_decode(&in);
         lock.maximum = txn_amount_decode(&in);
     }
-    if (!decoder_finished(&in) || lock.kind < TXN_LOCK_PUT || lock.kind > TXN_LOCK_ADDED)
+    if (!decoder_finished(&in) || lock.kind < TXN_LOCK_PUT || lock.kind > TXN_LOCK_CLEAR)
         return STATUS_CORRUPTION;
     memcpy(lock.id.bytes, id.data, id.len);
     *ret_lock = lock;

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "storage/clears/clears.h"
 #include "txn/locks/part_rows.h"
 
 /* Its bytes lie in the round's arena. The changes of one row are puts and deletions in turn. */
@@ -117,7 +118,9 @@ struct slice txn_lock_row_key(struct txn_apply *apply, const struct txn_lock *lo
 
 static void tell_observer(const struct txn_overlay *overlay, const struct txn_lock *lock) {
     if (!overlay->observer || lock->kind == TXN_LOCK_INTERVAL) return;
-    if (lock->kind == TXN_LOCK_READ)
+    if (lock->kind == TXN_LOCK_CLEAR)
+        overlay->observer->span_changed(overlay->observer_ctx, lock->key, lock->end, 0);
+    else if (lock->kind == TXN_LOCK_READ)
         overlay->observer->read_lock_changed(overlay->observer_ctx, lock->key);
     else
         overlay->observer->lock_changed(overlay->observer_ctx, lock->key);
@@ -207,12 +210,14 @@ void txn_apply_split(struct txn_apply *apply, const struct txn_span *span, struc
     apply->overlay.span = span;
     unpack_span(apply, span);
     while (txn_locks_covering(apply->all_locks, span->start, key, true, &apply->overlay.arena,
-                              &left)) {
+                              &left) ||
+           txn_locks_clear_across(apply->all_locks, key, &apply->overlay.arena, &left)) {
         struct txn_lock right = left;
         txn_lock_delete(apply, &left);
         left.end = right.key = key;
         txn_lock_put(apply, &left);
         txn_lock_put(apply, &right);
     }
+    storage_clears_split(apply->overlay.reader.engine, apply->batch, key);
     apply->overlay.span = NULL;
 }

@@ -11,7 +11,7 @@ static const uint64_t any_ts = UINT64_MAX;
 static struct txn_lock behind_key(struct slice key) {
     struct txn_lock place = place_of(key);
     place.ts = UINT64_MAX;
-    place.kind = TXN_LOCK_ADDED + 1;
+    place.kind = TXN_LOCK_CLEAR + 1;
     return place;
 }
 
@@ -26,7 +26,7 @@ static void copy_whole(const struct txn_lock *lock, struct arena *arena,
         txn_key_lengthen(arena, (struct txn_short_key){lock->part, lock->part_prefixed});
     ret_lock->value = SLICE_EMPTY;
     if (lock->members.len > 0) ret_lock->members = arena_copy(arena, lock->members);
-    bool has_note = lock->entries.len > 0 && lock->kind >= TXN_LOCK_ESCROW;
+    bool has_note = lock->entries.len > 0 && txn_lock_is_add(lock);
     ret_lock->entries = has_note ? arena_copy(arena, lock->entries) : SLICE_EMPTY;
     ret_lock->end = lock->end.len > 0 ? arena_copy(arena, lock->end) : SLICE_EMPTY;
 }
@@ -34,8 +34,8 @@ static void copy_whole(const struct txn_lock *lock, struct arena *arena,
 /* ---- looking by key ---- */
 
 static bool category_matters(enum lock_category category, const struct txn_lock_filter *filter) {
-    return category == EXCLUSIVE || (category == READS && !filter->writes_only) ||
-           (category == ADDS && !filter->but_adds);
+    return category == EXCLUSIVE || category == CLEARS ||
+           (category == READS && !filter->writes_only) || (category == ADDS && !filter->but_adds);
 }
 
 static uint64_t highest_ts(const struct txn_lock_filter *filter) {
@@ -52,6 +52,32 @@ bool txn_locks_hand_out(struct txn_locks *locks, const struct txn_lock *found, s
     if (found) copy_whole(found, arena, ret_lock);
     mutex_unlock(&locks->mutex);
     return found != NULL;
+}
+
+/* The last CLEAR that begins before `behind`, if that reaches beyond the key. They do not overlap.
+ */
+static const struct txn_lock *clear_over(const struct txn_locks *locks,
+                                         const struct txn_lock *behind, struct slice key,
+                                         uint64_t ts) {
+    const struct txn_lock *last =
+        txn_lock_index_last(&locks->by_key[CLEARS], behind, txn_lock_test_since(&ts));
+    return last && slice_compare(key, last->end) < 0 ? last : NULL;
+}
+
+static const struct txn_lock *clear_on(const struct txn_locks *locks, struct slice key,
+                                       uint64_t ts) {
+    if (!locks->by_key[CLEARS].root) return NULL;
+    const struct txn_lock behind = behind_key(key);
+    return clear_over(locks, &behind, key, ts);
+}
+
+/* As txn_locks_hand_out, without the part of an interval before `start`. */
+static bool hand_out_from(struct txn_locks *locks, const struct txn_lock *found, struct slice start,
+                          struct arena *arena, struct txn_lock *ret_lock) {
+    if (!txn_locks_hand_out(locks, found, arena, ret_lock)) return false;
+    if (ret_lock->end.len > 0 && slice_compare(ret_lock->key, start) < 0)
+        ret_lock->key = arena_copy(arena, start);
+    return true;
 }
 
 /* The first lock at or behind the key that matters. */
@@ -89,8 +115,9 @@ bool txn_locks_first(struct txn_locks *locks, struct slice start, struct slice e
     if (txn_locks_heading(locks, start, filter, arena, ret_lock)) return true;
     mutex_lock(&locks->mutex);
     txn_locks_sort_span(locks, start, end, highest_ts(filter));
-    const struct txn_lock *first = search_from(locks, txn_key_shorten(start), filter);
-    return txn_locks_hand_out(locks, is_below(first, end) ? first : NULL, arena, ret_lock);
+    const struct txn_lock *first = clear_on(locks, start, highest_ts(filter));
+    if (!first) first = search_from(locks, txn_key_shorten(start), filter);
+    return hand_out_from(locks, is_below(first, end) ? first : NULL, start, arena, ret_lock);
 }
 
 bool txn_locks_last(struct txn_locks *locks, struct slice start, struct slice end,
@@ -101,6 +128,11 @@ bool txn_locks_last(struct txn_locks *locks, struct slice start, struct slice en
     mutex_lock(&locks->mutex);
     txn_locks_sort_span(locks, start, end, highest_ts(filter));
     const struct txn_lock *last = search_below(locks, end, filter);
+    const struct txn_lock behind = place_of(end);
+    const struct txn_lock *clear =
+        clear_over(locks, end.len > 0 ? &behind : NULL, start, highest_ts(filter));
+    if (clear && (!last || compare_key(key_of(last), clear->end) < 0))
+        return hand_out_from(locks, clear, start, arena, ret_lock);
     bool found = last && compare_key(key_of(last), start) >= 0;
     return txn_locks_hand_out(locks, found ? search_from(locks, key_of(last), filter) : NULL, arena,
                               ret_lock);
@@ -153,7 +185,8 @@ bool txn_locks_find(struct txn_locks *locks, struct slice key, const struct txn_
     for (struct lock_entry *at = txn_hashed_on(locks, sought, hash); at; at = txn_hashed_next(at))
         if (matters(&at->lock, filter) && (!first || txn_lock_compare(&at->lock, first) < 0))
             first = &at->lock;
-    return txn_locks_hand_out(locks, first, arena, ret_lock);
+    if (!first && filter->request == 0) first = clear_on(locks, key, highest_ts(filter));
+    return hand_out_from(locks, first, key, arena, ret_lock);
 }
 
 bool txn_locks_fetch_value(struct txn_locks *locks, struct arena *arena, struct txn_lock *lock) {
@@ -192,6 +225,26 @@ bool txn_locks_covering_but_fences(struct txn_locks *locks, struct slice start, 
     while (last && txn_id_is_fence(&last->id));
     return txn_locks_hand_out(locks, last && compare_key(key_of(last), start) >= 0 ? last : NULL,
                               arena, ret_lock);
+}
+
+/* The empty interval of a group guards nothing. */
+bool txn_locks_overlapping(struct txn_locks *locks, struct slice start, struct slice end,
+                           bool passes_fences, struct arena *arena, struct txn_lock *ret_lock) {
+    const struct txn_lock behind = place_of(end), *last = &behind;
+    const struct txn_lock_test test = {.passes = txn_lock_ends_after, .ctx = &start};
+    mutex_lock(&locks->mutex);
+    do
+        last = txn_lock_index_last(&locks->by_key[INTERVALS], last, test);
+    while (last && ((passes_fences && txn_id_is_fence(&last->id)) ||
+                    compare_key(key_of(last), last->end) >= 0));
+    return hand_out_from(locks, last, start, arena, ret_lock);
+}
+
+bool txn_locks_clear_across(struct txn_locks *locks, struct slice key, struct arena *arena,
+                            struct txn_lock *ret_lock) {
+    const struct txn_lock behind = place_of(key);
+    mutex_lock(&locks->mutex);
+    return txn_locks_hand_out(locks, clear_over(locks, &behind, key, any_ts), arena, ret_lock);
 }
 
 /* A hashed part of at most that timestamp that lies in the span; NULL: none does. Those that reach
@@ -241,6 +294,9 @@ uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct sl
     }
     txn_lock_index_fold(&locks->by_key[EXCLUSIVE], &from, behind, fold_lowest, &lowest);
     txn_lock_index_fold(&locks->by_key[ADDS], &from, behind, fold_lowest, &lowest);
+    txn_lock_index_fold(&locks->by_key[CLEARS], &from, behind, fold_lowest, &lowest);
+    const struct txn_lock *clear = clear_on(locks, start, any_ts);
+    if (clear) lowest = min_u64(lowest, clear->ts);
     mutex_unlock(&locks->mutex);
     return lowest;
 }

@@ -18,7 +18,7 @@
 
 /* Each category of kinds has an index by key, so that a search never passes locks that do not
  * matter to it. */
-enum lock_category { EXCLUSIVE, READS, ADDS, INTERVALS, CATEGORIES };
+enum lock_category { EXCLUSIVE, READS, ADDS, CLEARS, INTERVALS, CATEGORIES };
 
 #define SORTED_COUNTERS 8192U
 
@@ -69,6 +69,7 @@ static inline const struct txn_lock *lock_of(const struct tree_node *node) {
 }
 
 static inline enum lock_category category_of(enum txn_lock_kind kind) {
+    if (kind == TXN_LOCK_CLEAR) return CLEARS;
     if (kind >= TXN_LOCK_ESCROW) return ADDS;
     if (kind == TXN_LOCK_INTERVAL) return INTERVALS;
     return kind == TXN_LOCK_READ ? READS : EXCLUSIVE;

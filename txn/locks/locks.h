@@ -12,6 +12,7 @@
  *                 age, request (varints) ‖ anchor, part (varint length, bytes each) ‖ by kind:
  *            PUT             value
  *            INTERVAL        end
+ *            CLEAR           is_vacant u8 ‖ as_of varint ‖ end
  *            ESCROW, ADDED   delta, minimum, maximum (zigzag varints)
  *
  * A lock of a group has version 4, and before what its kind has: members (bytes) ‖ down (zigzag).
@@ -46,12 +47,16 @@ enum txn_lock_kind {
     TXN_LOCK_INTERVAL, /* the same for all of [key, end), which lies in one range */
     TXN_LOCK_ESCROW,   /* an add that is open (escrow.c) */
     TXN_LOCK_ADDED,    /* one that is committed at `ts`, and held back by an open one below it */
+    /* It deletes [key, end), which lies in one range, and shares that with no other transaction.
+     * Since cluster version 11. */
+    TXN_LOCK_CLEAR,
 };
 
 struct txn_lock {
     struct slice key;
     enum txn_lock_kind kind;
     bool journals;  /* it will write entries, and stands for the head of its key's journal */
+    bool is_vacant; /* CLEAR: it spares nothing, and its transaction writes nothing there */
     bool short_row; /* the command that took it had `short_keys` */
     /* These three lack the prefix of reserved keys: in the table, and after txn_lock_decode_row. A
      * lock that the table hands out has them whole. */
@@ -64,7 +69,8 @@ struct txn_lock {
     struct slice anchor; /* where the transaction's record is */
     struct slice part;   /* where that of the part is (struct txn_part, key) */
     struct slice value;  /* of PUT; a search leaves it out */
-    struct slice end;    /* of INTERVAL, exclusive */
+    struct slice end;    /* of INTERVAL and CLEAR, exclusive */
+    uint64_t as_of;      /* of CLEAR, as in its operation */
     txn_amount delta, minimum, maximum; /* of ESCROW and ADDED */
     /* If it `journals`, and is no group's. Of ESCROW and ADDED, the note. Of PUT and DELETE, as
      * txn_journal_pack makes them; a search leaves those out. */
@@ -76,6 +82,15 @@ struct txn_lock {
     struct mvcc_meta meta; /* of a tracked PUT */
 };
 
+static inline bool txn_lock_is_add(const struct txn_lock *lock) {
+    return lock->kind == TXN_LOCK_ESCROW || lock->kind == TXN_LOCK_ADDED;
+}
+
+/* Of an INTERVAL or a CLEAR. */
+static inline bool txn_lock_covers(const struct txn_lock *lock, struct slice key) {
+    return slice_compare(lock->key, key) <= 0 && slice_compare(key, lock->end) < 0;
+}
+
 struct txn_locks;
 struct txn_open_part;
 
@@ -84,7 +99,7 @@ void txn_locks_free(struct txn_locks *locks);
 
 /* Forgets the locks and parts of [start, end); empty end: no end. */
 void txn_locks_clear(struct txn_locks *locks, struct slice start, struct slice end);
-/* Replaces them by the rows of the engine. */
+/* Replaces them by the rows of the engine, and the engine's clears in that span too. */
 enum status txn_locks_load(struct txn_locks *locks, struct storage_engine *engine,
                            struct slice start, struct slice end) MUST_CHECK;
 /* Moves them to a table that has none there. No round may have changed them without writing them.
@@ -105,7 +120,8 @@ struct txn_open_part *txn_locks_remove(struct txn_locks *locks, const struct txn
  * has the value. */
 bool txn_locks_fetch_value(struct txn_locks *locks, struct arena *arena, struct txn_lock *lock);
 
-/* Which locks of single keys matter to who asks. */
+/* Which locks of single keys matter to who asks. A CLEAR is a write of each of its keys: a search
+ * hands it out as one that begins at the first key that was asked for. */
 struct txn_lock_filter {
     bool writes_only; /* READ ones do not */
     bool but_adds;    /* ESCROW and ADDED ones do not */
@@ -142,6 +158,12 @@ bool txn_locks_in_head(struct txn_locks *locks, struct slice counter, uint64_t t
  * `cut`: and before the key. */
 bool txn_locks_covering(struct txn_locks *locks, struct slice start, struct slice key, bool cut,
                         struct arena *arena, struct txn_lock *ret_lock);
+/* An INTERVAL that overlaps [start, end), likewise; none of a fence, if it `passes_fences`. */
+bool txn_locks_overlapping(struct txn_locks *locks, struct slice start, struct slice end,
+                           bool passes_fences, struct arena *arena, struct txn_lock *ret_lock);
+/* A CLEAR that has the key, and begins before it. It is handed out whole. */
+bool txn_locks_clear_across(struct txn_locks *locks, struct slice key, struct arena *arena,
+                            struct txn_lock *ret_lock);
 /* The first lock in [start, end) that the transaction holds: of any kind but ADDED. */
 bool txn_locks_first_of(struct txn_locks *locks, struct slice start, struct slice end,
                         const struct txn_id *id, struct arena *arena, struct txn_lock *ret_lock);

@@ -1,5 +1,6 @@
 #include "txn/locks/part_rows.h"
 
+#include "storage/clears/clears.h"
 #include "storage/mvcc.h"
 
 #define PART_ROW_FORMAT_VERSION 3u
@@ -107,10 +108,17 @@ static enum status load_part(struct txn_locks *locks, const struct txn_id *id, s
     return status;
 }
 
-static enum status load_row(struct txn_locks *locks, const struct storage_iterator *rows,
-                            struct buf *key, struct arena *arena) {
+static enum status load_row(struct txn_locks *locks, struct storage_engine *engine,
+                            const struct storage_iterator *rows, struct buf *key,
+                            struct arena *arena) {
     struct slice suffix = storage_iterator_key(rows), value = storage_iterator_value(rows);
     struct txn_id id;
+    struct storage_clear clear;
+    if (storage_clear_decode(suffix, value, &clear)) {
+        if (clear.ts == 0) return STATUS_CORRUPTION;
+        storage_clear_recall(engine, &clear);
+        return STATUS_OK;
+    }
     enum status status = mvcc_decode_key(&suffix, key);
     if (status != STATUS_OK) return status;
     arena_reset(arena);
@@ -128,9 +136,10 @@ enum status txn_locks_load(struct txn_locks *locks, struct storage_engine *engin
         engine, NULL, STORAGE_LOCK, slice_from_buf(&begin), slice_from_buf(&limit));
     enum status status = STATUS_OK;
     txn_locks_clear(locks, start, end);
+    storage_clears_forget(engine, start, end);
     storage_iterator_seek_first(rows);
     while (status == STATUS_OK && storage_iterator_valid(rows)) {
-        status = load_row(locks, rows, &key, &arena);
+        status = load_row(locks, engine, rows, &key, &arena);
         storage_iterator_next(rows);
     }
     if (status == STATUS_OK) status = storage_iterator_status(rows);

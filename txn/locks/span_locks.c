@@ -62,6 +62,12 @@ bool txn_span_locks_covering(const struct txn_evaluation *eval, struct slice key
     return checked(eval, found, ret_lock);
 }
 
+bool txn_span_locks_overlapping(const struct txn_evaluation *eval, struct slice start,
+                                struct slice end, struct txn_lock *ret_lock) {
+    return txn_locks_overlapping(table_for_span(eval, start, end), start, end, eval->passes_fences,
+                                 eval->arena, ret_lock);
+}
+
 bool txn_span_locks_in_head(const struct txn_evaluation *eval, struct slice counter,
                             struct txn_lock *ret_lock) {
     const uint64_t ts = txn_command_first_ts(eval->command);

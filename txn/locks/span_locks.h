@@ -32,5 +32,7 @@ bool txn_span_locks_first_beside(const struct txn_evaluation *eval, struct slice
                                  struct txn_lock *ret_lock);
 bool txn_span_locks_fetch_value(const struct txn_evaluation *eval, struct arena *arena,
                                 struct txn_lock *lock);
+bool txn_span_locks_overlapping(const struct txn_evaluation *eval, struct slice start,
+                                struct slice end, struct txn_lock *ret_lock);
 
 #endif

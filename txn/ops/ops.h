@@ -11,13 +11,14 @@
 /* Stored. A command's bytes use 5 to 8 and 11 to 15 for variants (command.c). */
 enum txn_op_kind {
     TXN_OP_PUT = 1,
-    TXN_OP_DELETE,  /* of an absent key: fine, changes nothing */
-    TXN_OP_INSERT,  /* refused when the key exists */
-    TXN_OP_ADD,     /* adds `delta`; refused when the result would leave [minimum, maximum] */
-    TXN_OP_MAX = 9, /* keeps the greater of the two numbers; an absent key takes `number` */
-    TXN_OP_MIN,     /* likewise the smaller */
+    TXN_OP_DELETE,     /* of an absent key: fine, changes nothing */
+    TXN_OP_INSERT,     /* refused when the key exists */
+    TXN_OP_ADD,        /* adds `delta`; refused when the result would leave [minimum, maximum] */
+    TXN_OP_MAX = 9,    /* keeps the greater of the two numbers; an absent key takes `number` */
+    TXN_OP_MIN,        /* likewise the smaller */
+    TXN_OP_CLEAR = 16, /* deletes the keys from `key` up to `value`. Since cluster version 11. */
 };
-#define TXN_OP_KINDS_END 16U /* above every kind */
+#define TXN_OP_KINDS_END 17U /* above every kind */
 
 struct txn_op {
     enum txn_op_kind kind;
@@ -47,10 +48,11 @@ struct txn_op {
      * writes the deletion without a read. Since cluster version 10. */
     bool has_value;
     struct slice key;
-    struct slice value; /* PUT, INSERT; of an ADD, the note of its entry */
+    struct slice value; /* PUT, INSERT; of an ADD, the note of its entry; of a CLEAR, its end */
     union {
         int64_t number; /* MAX, MIN */
         int64_t lease;  /* if it is tracked; 0: none */
+        uint64_t as_of; /* CLEAR: it spares the keys whose version is above this; 0: none */
     };
     /* PUT, INSERT; not 0: the key ends so long after the write. A router turns this into a lease
      * (router/expiring/expiring.h), so no range sees it. Since cluster version 10. */
@@ -72,7 +74,13 @@ static inline bool txn_add_takes(const struct txn_op *add, txn_amount amount) {
 }
 
 /* What an operation has beside its key. A DELTA comes with its bounds. */
-enum txn_operand { TXN_OPERAND_NONE, TXN_OPERAND_VALUE, TXN_OPERAND_DELTA, TXN_OPERAND_NUMBER };
+enum txn_operand {
+    TXN_OPERAND_NONE,
+    TXN_OPERAND_VALUE,
+    TXN_OPERAND_DELTA,
+    TXN_OPERAND_NUMBER,
+    TXN_OPERAND_END
+};
 
 struct txn_op_traits {
     const char *name; /* NULL: there is no such kind */
@@ -92,8 +100,25 @@ static inline const struct txn_op_traits *txn_op_traits(enum txn_op_kind kind) {
         [TXN_OP_ADD] = {"add", TXN_OPERAND_DELTA, .reads = true, .computes = true, .adds = true},
         [TXN_OP_MAX] = {"max", TXN_OPERAND_NUMBER, .reads = true, .computes = true},
         [TXN_OP_MIN] = {"min", TXN_OPERAND_NUMBER, .reads = true, .computes = true},
+        [TXN_OP_CLEAR] = {"clear", TXN_OPERAND_END, .reads = false},
     };
     return &rows[(unsigned)kind < TXN_OP_KINDS_END ? kind : 0];
+}
+
+/* Of the span that it writes; empty: it writes one key. */
+static inline struct slice txn_op_end(const struct txn_op *op) {
+    return op->kind == TXN_OP_CLEAR ? op->value : SLICE_EMPTY;
+}
+
+static inline bool txn_op_writes(const struct txn_op *op, struct slice key) {
+    if (op->kind != TXN_OP_CLEAR) return slice_equal(op->key, key);
+    return slice_compare(op->key, key) <= 0 && slice_compare(key, op->value) < 0;
+}
+
+static inline bool txn_ops_have_clear(const struct txn_op *ops, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++)
+        if (ops[i].kind == TXN_OP_CLEAR) return true;
+    return false;
 }
 
 static inline bool txn_op_has_result(const struct txn_op *op) {
@@ -138,7 +163,8 @@ static inline void txn_add_options_decode(struct decoder *in, struct txn_op *add
 /* Likewise. */
 static inline void txn_operand_encode(struct buf *out, const struct txn_op *op) {
     enum txn_operand operand = txn_op_traits(op->kind)->operand;
-    if (operand == TXN_OPERAND_VALUE) encode_bytes(out, op->value);
+    if (operand == TXN_OPERAND_VALUE || operand == TXN_OPERAND_END) encode_bytes(out, op->value);
+    if (operand == TXN_OPERAND_END) encode_varint(out, op->as_of);
     if (operand == TXN_OPERAND_NUMBER) encode_zigzag(out, op->number);
     if (operand != TXN_OPERAND_DELTA) return;
     txn_amount_encode(out, op->delta);
@@ -151,7 +177,9 @@ static inline void txn_operand_encode(struct buf *out, const struct txn_op *op) 
 static inline void txn_operand_decode(struct decoder *in, struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
     if (!traits->name) in->failed = true;
-    if (traits->operand == TXN_OPERAND_VALUE) op->value = decode_bytes(in);
+    if (traits->operand == TXN_OPERAND_VALUE || traits->operand == TXN_OPERAND_END)
+        op->value = decode_bytes(in);
+    if (traits->operand == TXN_OPERAND_END) op->as_of = decode_varint(in);
     if (traits->operand == TXN_OPERAND_NUMBER) op->number = decode_zigzag(in);
     if (traits->operand != TXN_OPERAND_DELTA) return;
     op->delta = op->wide ? txn_amount_decode(in) : decode_zigzag(in);
@@ -186,7 +214,11 @@ enum txn_result {
     /* Only routers say these: */
     TXN_REFUSED_MISMATCH = 17,   /* the idempotency key belongs to another request */
     TXN_REFUSED_HOLD_ENDED = 18, /* index: the hold that the write was to confirm or release */
+    /* index: a clear that lacks consent; detail: a protected key in its span. No record keeps it,
+     * and clients hear of it as an invalid request. */
+    TXN_REFUSED_PROTECTED = 19,
 };
+/* Of those that records and clients know. */
 #define TXN_RESULT_LAST TXN_REFUSED_HOLD_ENDED
 
 /* DONE or a refusal, as opposed to what only routers hear. */
@@ -230,6 +262,7 @@ static inline enum txn_result txn_op_apply(const struct txn_op *op, struct txn_v
         *value = (struct txn_value){.exists = true, .bytes = op->value};
         return TXN_DONE;
     case TXN_OP_DELETE:
+    case TXN_OP_CLEAR:
         *value = (struct txn_value){0};
         return TXN_DONE;
     case TXN_OP_ADD:

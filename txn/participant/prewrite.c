@@ -1,6 +1,7 @@
 /* PREWRITE: a part is evaluated, and its keys are locked instead of written. */
 #include <stdlib.h>
 
+#include "txn/clear/clear.h"
 #include "txn/group/members.h"
 #include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
@@ -66,6 +67,27 @@ static void lock_guards(const struct txn_evaluation *eval) {
     lock_intervals(eval, sorted);
 }
 
+/* Other attempts look for the anchor's own lock, which its operation may not have left. */
+static bool lacks_anchor_lock(const struct txn_evaluation *eval) {
+    const struct txn_command *command = eval->command;
+    const struct slice anchor = command->part->anchor;
+    if (!txn_clear_is_staged(eval, anchor) ||
+        txn_overlay_key(&eval->apply->overlay, anchor)->staged)
+        return false;
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        if (slice_equal(command->guards[i].key, anchor)) return false;
+    return true;
+}
+
+static void lock_clears(const struct txn_evaluation *eval) {
+    const struct txn_lock anchor = make_lock(eval, TXN_LOCK_READ, eval->command->part->anchor);
+    struct txn_lock *locks = NULL;
+    const uint32_t count = txn_clear_locks(eval, anchor, &locks);
+    for (uint32_t i = 0; i < count; i++)
+        txn_lock_put(eval->apply, &locks[i]);
+    if (lacks_anchor_lock(eval)) txn_lock_put(eval->apply, &anchor);
+}
+
 /* A row is rewritten when a lock leaves it, so a large part keeps its locks apart. One guard may
  * take two locks (lock_points). */
 static bool packs_locks(const struct txn_evaluation *eval) {
@@ -77,7 +99,8 @@ static bool packs_locks(const struct txn_evaluation *eval) {
         command->short_keys ? TXN_PART_ROW_SHORT_COMMAND_BYTES_MAX : TXN_PART_ROW_COMMAND_BYTES_MAX;
     bool small = command->guard_count + command->op_count < count_max &&
                  txn_command_encoded_bytes(command) <= bytes_max;
-    return command->marks_plain && small && (!part || part->lock_count == 0);
+    return command->marks_plain && small && eval->clear_count == 0 &&
+           (!part || part->lock_count == 0);
 }
 
 /* What the command has staged is locked with its new value, and what it only looked at as it is. */
@@ -97,6 +120,7 @@ static void lock_keys(struct txn_evaluation *eval) {
     }
     txn_escrow_take(eval, make_lock(eval, TXN_LOCK_ESCROW, SLICE_EMPTY));
     lock_guards(eval);
+    lock_clears(eval);
     txn_packing_end(eval->apply);
     txn_overlay_drop(overlay);
 }

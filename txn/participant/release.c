@@ -1,4 +1,5 @@
 /* RELEASE: the locks of a decided transaction become versions, or go. */
+#include "txn/clear/clear.h"
 #include "txn/group/members.h"
 #include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
@@ -28,6 +29,7 @@ static enum status remove_lock(struct txn_evaluation *eval, struct txn_lock *loc
                                uint64_t commit_ts) {
     if (commit_ts > 0 && lock->members.len > 0) return txn_group_commit_lock(eval, lock, commit_ts);
     if (lock->kind == TXN_LOCK_ESCROW) return txn_escrow_end(eval, *lock, commit_ts);
+    if (commit_ts > 0 && lock->kind == TXN_LOCK_CLEAR) txn_clear_commit(eval, lock, commit_ts);
     bool writes = commit_ts > 0 && lock->kind < TXN_LOCK_READ;
     enum status status = writes ? write_version(eval, lock, commit_ts) : STATUS_OK;
     txn_lock_delete(eval->apply, lock);
@@ -48,7 +50,8 @@ static enum status unlock_anchor(struct txn_evaluation *eval, uint64_t commit_ts
     struct txn_lock lock;
     enum status status = STATUS_OK;
     while (status == STATUS_OK && txn_span_locks_first_of(eval, part->anchor, eval->arena, &lock) &&
-           slice_equal(lock.key, part->anchor) && can_remove(eval, &lock, commit_ts))
+           slice_equal(lock.key, part->anchor) && lock.kind != TXN_LOCK_CLEAR &&
+           can_remove(eval, &lock, commit_ts))
         status = remove_lock(eval, &lock, commit_ts);
     return status;
 }
@@ -62,6 +65,19 @@ static bool is_budget_spent(const struct txn_evaluation *eval) {
  */
 static bool is_of_another_part(const struct txn_part *part, const struct txn_lock *lock) {
     return part->early && part->phase == TXN_RELEASE && !slice_equal(lock->part, part->key);
+}
+
+/* A clear goes after the transaction's other locks in its span, so that no key is first deleted
+ * and then written at one timestamp. */
+static void prefer_inner(struct txn_evaluation *eval, struct arena *arena, struct txn_lock *lock) {
+    if (lock->kind != TXN_LOCK_CLEAR) return;
+    struct txn_lock inner;
+    uint8_t *behind = arena_alloc(arena, lock->key.len + 1);
+    memcpy(behind, lock->key.data, lock->key.len);
+    behind[lock->key.len] = 0;
+    if (txn_span_locks_first_of(eval, slice_make(behind, lock->key.len + 1), arena, &inner) &&
+        txn_lock_covers(lock, inner.key) && slice_equal(inner.part, lock->part))
+        *lock = inner;
 }
 
 /* The locks that the transaction has in this range become versions of `commit_ts`; 0: they go. In
@@ -86,6 +102,7 @@ enum status txn_remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) {
             buf_append_byte(passed, 0); /* the smallest key behind it */
             start = slice_from_buf(passed);
         } else {
+            prefer_inner(eval, walked, &lock);
             status = remove_lock(eval, &lock, commit_ts);
         }
         eval->steps += 1 + (lock.value.len + lock.members.len + lock.entries.len) / TXN_STEP_BYTES;

@@ -13,6 +13,7 @@ static bool is_upkeep_row(struct slice key) {
 static bool is_frugal(const struct txn_op *op) {
     switch (op->kind) {
     case TXN_OP_DELETE:
+    case TXN_OP_CLEAR:
         return true;
     case TXN_OP_PUT:
         return is_upkeep_row(op->key);

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "layers/etcd/revision.h"
+#include "router/limits.h"
 
 /* What a piece of a watch takes with its question, and how often the bounds are kept. */
 #define PIECE_BYTES 2048U
@@ -132,14 +133,17 @@ static void send_in_order(struct etcd_watcher *watcher,
     etcd_watch_send(watcher->stream, response);
 }
 
-static void send_gathered(struct etcd_watcher *watcher) {
+/* `goes_on`: the last revision has more events. */
+static void send_gathered(struct etcd_watcher *watcher, bool goes_on) {
     const struct range_event *events = watcher->parts;
     for (uint32_t left = watcher->part_count; left > 0;) {
-        uint32_t count = count_fitting(events, left, watcher->request.fragment);
+        uint32_t count = count_fitting(events, left, watcher->request.fragment || goes_on);
         const struct etcd_watch_response response = {
             .watch_id = watcher->request.watch_id,
             .revision = revision_of(&events[count - 1]),
-            .fragment = count < left && events[count].version == events[count - 1].version,
+            .fragment =
+                watcher->request.fragment &&
+                (count < left ? events[count].version == events[count - 1].version : goes_on),
             .prev_kv = watcher->request.prev_kv,
             .event_count = count,
             .events = events};
@@ -173,7 +177,8 @@ static void on_progress(void *ctx, uint64_t version) {
 }
 
 /* Of a batch that crosses the barrier, the first events are sent and the batch is turned away. When
- * it comes again, `through` filters those out. */
+ * it comes again, `through` filters those out. A revision that is too large to hold, as that of a
+ * clear may be, is sent in parts to any client. */
 static bool on_committed(void *ctx, const struct range_event *events, uint32_t count,
                          uint64_t progress) {
     struct etcd_watcher *watcher = ctx;
@@ -181,12 +186,15 @@ static bool on_committed(void *ctx, const struct range_event *events, uint32_t c
     if (watcher->canceled || stream->io->is_behind(stream->ctx)) return turn_away(watcher);
     int64_t most = stream->barrier > 0 ? stream->barrier : INT64_MAX;
     uint32_t taken = 0;
-    for (; taken < count && revision_of(&events[taken]) <= most; taken++)
-        if (wants(watcher, &events[taken])) gather(watcher, events[taken], progress == 0);
+    for (; taken < count && revision_of(&events[taken]) <= most; taken++) {
+        if (!wants(watcher, &events[taken])) continue;
+        if (watcher->part_bytes > ROUTER_WATCH_TRANSACTION_BYTES_MAX) send_gathered(watcher, true);
+        gather(watcher, events[taken], progress == 0);
+    }
     if (progress == 0)
         set_held(stream, &watcher->part_bytes, bytes_of(watcher->parts, watcher->part_count));
     else if (taken > 0)
-        send_gathered(watcher);
+        send_gathered(watcher, false);
     advance(watcher, taken < count ? most : etcd_revision_from_ts(progress));
     return taken == count || turn_away(watcher);
 }

@@ -44,6 +44,9 @@ bool router_intervals_fit(const struct route_cache *cache, const struct txn_comm
 /* Replaces the guards of one that fits by their pieces. Returns the guard that each came from. */
 const uint32_t *router_intervals_cut(const struct route_cache *cache, struct arena *arena,
                                      struct txn_command *command);
+/* The same for its clears and operations. NULL: it has no clear. */
+const uint32_t *router_clears_cut(const struct route_cache *cache, struct arena *arena,
+                                  struct txn_command *command);
 /* Copies the encoded command and makes the participants. False: no range is known for
  * `ret_missing`, which lies in the transaction's arena. */
 bool coordinator_cut(struct router_transaction *transaction, struct slice command,

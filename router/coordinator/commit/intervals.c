@@ -1,48 +1,85 @@
-/* Cuts the guards of intervals where ranges end, so that each piece has one range. */
+/* Cuts guards on intervals, and clears, where ranges end, so that each piece has one range. */
 #include "router/coordinator/commit/commit.h"
 
-/* Takes the first piece off `rest`; false: that is the last one. Where no range is known, all the
- * rest is one piece: whoever routes it finds its key missing. */
-static bool cut_piece(const struct route_cache *cache, struct txn_guard *rest,
-                      struct txn_guard *ret_piece) {
-    const struct route *route = rest->end.len > 0 ? route_cache_find(cache, rest->key) : NULL;
-    struct slice end = route ? slice_from_buf(&route->descriptor.end) : SLICE_EMPTY;
-    *ret_piece = *rest;
-    if (end.len == 0 || slice_compare(rest->end, end) <= 0) return false;
-    ret_piece->end = rest->key = end;
-    return true;
+/* Where the first piece of [start, end) ends; empty: it is the last one. Where no range is known,
+ * all the rest is one piece: whoever routes it finds its key missing. */
+static struct slice first_cut(const struct route_cache *cache, struct slice start,
+                              struct slice end) {
+    const struct route *route = end.len > 0 ? route_cache_find(cache, start) : NULL;
+    const struct slice cut = route ? slice_from_buf(&route->descriptor.end) : SLICE_EMPTY;
+    return slice_compare(cut, end) < 0 ? cut : SLICE_EMPTY;
 }
 
-/* Stops when they are too many. */
-static uint32_t count_pieces(const struct route_cache *cache, const struct txn_command *command) {
-    uint32_t count = command->guard_count;
-    for (uint32_t i = 0; i < command->guard_count; i++) {
-        struct txn_guard rest = command->guards[i], piece;
-        while (count <= txn_command_parts_max(command) && cut_piece(cache, &rest, &piece))
-            count++;
-    }
+static uint32_t count_pieces(const struct route_cache *cache, struct slice start, struct slice end,
+                             uint32_t before) {
+    uint32_t count = 1;
+    while (before + count <= TXN_ATTEMPT_PARTS_MAX &&
+           (start = first_cut(cache, start, end)).len > 0)
+        count++;
+    return count;
+}
+
+/* These two stop cutting when the pieces are too many. */
+static uint32_t count_guards(const struct route_cache *cache, const struct txn_command *command) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        count += count_pieces(cache, command->guards[i].key, command->guards[i].end, count);
+    return count;
+}
+
+static uint32_t count_ops(const struct route_cache *cache, const struct txn_command *command) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        count += count_pieces(cache, command->ops[i].key, txn_op_end(&command->ops[i]), count);
     return count;
 }
 
 bool router_intervals_fit(const struct route_cache *cache, const struct txn_command *command) {
-    return count_pieces(cache, command) + command->op_count <= txn_command_parts_max(command);
+    return count_guards(cache, command) + count_ops(cache, command) <=
+           txn_command_parts_max(command);
 }
 
 const uint32_t *router_intervals_cut(const struct route_cache *cache, struct arena *arena,
                                      struct txn_command *command) {
-    uint32_t count = count_pieces(cache, command), at = 0;
+    const uint32_t count = count_guards(cache, command);
     ASSERT_CMP(count, <=, txn_command_parts_max(command));
     struct txn_guard *pieces = ARENA_NEW_ARRAY(arena, struct txn_guard, count + 1);
     uint32_t *guard_of = ARENA_NEW_ARRAY(arena, uint32_t, count + 1);
-    for (uint32_t i = 0; i < command->guard_count; i++) {
-        struct txn_guard rest = command->guards[i];
-        for (bool more = true; more; at++) {
-            more = cut_piece(cache, &rest, &pieces[at]);
-            if (more) pieces[at].end = rest.key = arena_copy(arena, rest.key); /* the cache's */
-            guard_of[at] = i;
+    for (uint32_t i = 0, at = 0; at < count; at++) {
+        if (at == 0 || guard_of[at - 1] != i) pieces[at] = command->guards[i];
+        guard_of[at] = i;
+        const struct slice cut = first_cut(cache, pieces[at].key, pieces[at].end);
+        if (cut.len == 0) {
+            i++;
+            continue;
         }
+        pieces[at + 1] = pieces[at];
+        pieces[at].end = pieces[at + 1].key = arena_copy(arena, cut); /* the cache's */
     }
     command->guards = pieces;
     command->guard_count = count;
     return guard_of;
+}
+
+const uint32_t *router_clears_cut(const struct route_cache *cache, struct arena *arena,
+                                  struct txn_command *command) {
+    if (!txn_ops_have_clear(command->ops, command->op_count)) return NULL;
+    const uint32_t count = count_ops(cache, command);
+    struct txn_op *pieces = ARENA_NEW_ARRAY(arena, struct txn_op, count);
+    uint32_t *op_of = ARENA_NEW_ARRAY(arena, uint32_t, count);
+    for (uint32_t i = 0, at = 0; at < count; at++) {
+        if (at == 0 || op_of[at - 1] != i) pieces[at] = command->ops[i];
+        op_of[at] = i;
+        const struct slice cut = first_cut(cache, pieces[at].key, txn_op_end(&pieces[at]));
+        if (cut.len == 0) {
+            i++;
+            continue;
+        }
+        pieces[at + 1] = pieces[at];
+        pieces[at + 1].is_scope = false;
+        pieces[at].value = pieces[at + 1].key = arena_copy(arena, cut);
+    }
+    command->ops = pieces;
+    command->op_count = count;
+    return op_of;
 }

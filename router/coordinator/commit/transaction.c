@@ -468,7 +468,8 @@ static void keep_outcome(struct router_transaction *transaction,
         arena_alloc(&transaction->arena, sizeof(*kept));
     *kept = *outcome;
     transaction->guessed_wrong = false;
-    kept->detail = outcome->result == TXN_REFUSED_GUARD /* the key that was written */
+    kept->detail = outcome->result == TXN_REFUSED_GUARD ||
+                           outcome->result == TXN_REFUSED_PROTECTED /* the key at fault */
                        ? arena_copy(&transaction->arena, outcome->detail)
                        : SLICE_EMPTY;
     kept->numbers = copy_numbers(transaction, outcome);
@@ -483,7 +484,7 @@ static void keep_refusal(struct participant *participant, const struct txn_outco
     bool precedes = guards && !transaction->participants->recorded;
     if (transaction->outcome && (!precedes || is_of_a_guard(transaction->outcome))) return;
     keep_outcome(transaction, outcome);
-    transaction->guessed_wrong = txn_guess_was_wrong(&participant->command, outcome);
+    transaction->guessed_wrong = txn_refusal_is_unrecorded(&participant->command, outcome);
     if (outcome->result == TXN_REFUSED_WORK)
         transaction->outcome->index =
             index < guard_count

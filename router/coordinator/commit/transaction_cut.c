@@ -6,6 +6,7 @@ struct cut {
     struct router_transaction *transaction;
     const struct txn_command *whole;
     const uint32_t *guard_of;    /* its guards are pieces of these of the client */
+    const uint32_t *op_of;       /* likewise its operations; NULL: they are the client's */
     const struct route **routes; /* of the participants */
     uint32_t *participant_of;    /* guards, then operations */
     const struct coordinator_large *large;
@@ -93,7 +94,7 @@ static void fill_participants(const struct cut *cut) {
     for (uint32_t i = 0; i < ops; i++) {
         uint32_t at = cut->participant_of[guards + i];
         struct participant *participant = &transaction->participants[at];
-        participant->op_of[participant->command.op_count] = i;
+        participant->op_of[participant->command.op_count] = cut->op_of ? cut->op_of[i] : i;
         participant->command.ops[participant->command.op_count++] = whole->ops[i];
         if (txn_op_has_result(&whole->ops[i]))
             transaction->number_sources[transaction->number_count++] = at;
@@ -157,6 +158,8 @@ bool coordinator_cut(struct router_transaction *transaction, struct slice comman
     transaction->guard_count = whole.guard_count;
     const uint32_t *guard_of =
         router_intervals_cut(&transaction->coordinator->router->cache, arena, &whole);
+    const uint32_t *op_of =
+        router_clears_cut(&transaction->coordinator->router->cache, arena, &whole);
     transaction->anchor = txn_command_anchor(&whole);
     if (large->cut_count > 0) {
         whole.ops = large->ops;
@@ -166,6 +169,7 @@ bool coordinator_cut(struct router_transaction *transaction, struct slice comman
     struct cut cut = {.transaction = transaction,
                       .whole = &whole,
                       .guard_of = guard_of,
+                      .op_of = op_of,
                       .routes = ARENA_NEW_ARRAY(arena, const struct route *, keys + 1),
                       .participant_of = ARENA_NEW_ARRAY(arena, uint32_t, keys),
                       .large = large,

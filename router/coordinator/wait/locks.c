@@ -44,7 +44,8 @@ static void ask(struct lock_queue *waiting) {
 }
 
 static bool is_shared(const struct txn_lock *lock) {
-    return lock->kind != TXN_LOCK_PUT && lock->kind != TXN_LOCK_DELETE;
+    return lock->kind != TXN_LOCK_PUT && lock->kind != TXN_LOCK_DELETE &&
+           lock->kind != TXN_LOCK_CLEAR;
 }
 
 static bool passes_fences(const struct router_call *call) {
@@ -58,7 +59,7 @@ static bool excludes(const struct txn_lock *lock, const struct router_call *call
     const bool adds = lock->kind == TXN_LOCK_ESCROW || lock->kind == TXN_LOCK_ADDED;
     if (txn_id_is_fence(&lock->id) && passes_fences(call)) return false;
     for (uint32_t i = 0; i < command->op_count; i++)
-        if (slice_equal(command->ops[i].key, lock->key) && !(adds && command->ops[i].escrow))
+        if (txn_op_writes(&command->ops[i], lock->key) && !(adds && command->ops[i].escrow))
             return true;
     for (uint32_t i = 0; (adds || !is_shared(lock)) && i < command->guard_count; i++) {
         const struct txn_guard *guard = &command->guards[i];

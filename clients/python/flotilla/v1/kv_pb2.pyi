@@ -180,6 +180,16 @@ class Claim(_message.Message):
     request_id: bytes
     def __init__(self, action: _Optional[_Union[Claim.Action, str]] = ..., request_id: _Optional[bytes] = ..., age: _Optional[int] = ..., priority: _Optional[int] = ..., holds_others: bool = ...) -> None: ...
 
+class Clear(_message.Message):
+    __slots__ = ["as_of", "end", "to_last_key"]
+    AS_OF_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    TO_LAST_KEY_FIELD_NUMBER: _ClassVar[int]
+    as_of: int
+    end: bytes
+    to_last_key: bool
+    def __init__(self, end: _Optional[bytes] = ..., to_last_key: bool = ..., as_of: _Optional[int] = ...) -> None: ...
+
 class Commit(_message.Message):
     __slots__ = ["result", "unread"]
     RESULT_FIELD_NUMBER: _ClassVar[int]
@@ -239,32 +249,36 @@ class DeleteResponse(_message.Message):
     def __init__(self, version: _Optional[int] = ..., replayed: bool = ...) -> None: ...
 
 class DeleteSpanRequest(_message.Message):
-    __slots__ = ["as_of", "end", "may_damage_ledgers", "start", "to_last_key"]
+    __slots__ = ["as_of", "cleared_at", "end", "may_damage_ledgers", "start", "to_last_key"]
     AS_OF_FIELD_NUMBER: _ClassVar[int]
+    CLEARED_AT_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     MAY_DAMAGE_LEDGERS_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
     TO_LAST_KEY_FIELD_NUMBER: _ClassVar[int]
     as_of: int
+    cleared_at: int
     end: bytes
     may_damage_ledgers: bool
     start: bytes
     to_last_key: bool
-    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., to_last_key: bool = ..., as_of: _Optional[int] = ..., may_damage_ledgers: bool = ...) -> None: ...
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., to_last_key: bool = ..., as_of: _Optional[int] = ..., may_damage_ledgers: bool = ..., cleared_at: _Optional[int] = ...) -> None: ...
 
 class DeleteSpanResponse(_message.Message):
-    __slots__ = ["as_of", "deleted", "more", "portions", "resume"]
+    __slots__ = ["as_of", "cleared_at", "deleted", "more", "portions", "resume"]
     AS_OF_FIELD_NUMBER: _ClassVar[int]
+    CLEARED_AT_FIELD_NUMBER: _ClassVar[int]
     DELETED_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     PORTIONS_FIELD_NUMBER: _ClassVar[int]
     RESUME_FIELD_NUMBER: _ClassVar[int]
     as_of: int
+    cleared_at: int
     deleted: int
     more: bool
     portions: int
     resume: bytes
-    def __init__(self, deleted: _Optional[int] = ..., portions: _Optional[int] = ..., more: bool = ..., resume: _Optional[bytes] = ..., as_of: _Optional[int] = ...) -> None: ...
+    def __init__(self, deleted: _Optional[int] = ..., portions: _Optional[int] = ..., more: bool = ..., resume: _Optional[bytes] = ..., as_of: _Optional[int] = ..., cleared_at: _Optional[int] = ...) -> None: ...
 
 class EstimateRequest(_message.Message):
     __slots__ = ["end", "start"]
@@ -540,8 +554,9 @@ class LookUpResponse(_message.Message):
     def __init__(self, found: bool = ..., outcome: _Optional[_Union[WriteResponse, _Mapping]] = ...) -> None: ...
 
 class Operation(_message.Message):
-    __slots__ = ["add", "insert", "key", "max", "may_damage_ledgers", "min", "put", "remove", "ttl_ms"]
+    __slots__ = ["add", "clear", "insert", "key", "max", "may_damage_ledgers", "min", "put", "remove", "ttl_ms"]
     ADD_FIELD_NUMBER: _ClassVar[int]
+    CLEAR_FIELD_NUMBER: _ClassVar[int]
     INSERT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     MAX_FIELD_NUMBER: _ClassVar[int]
@@ -551,6 +566,7 @@ class Operation(_message.Message):
     REMOVE_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     add: Add
+    clear: Clear
     insert: bytes
     key: bytes
     max: int
@@ -559,7 +575,7 @@ class Operation(_message.Message):
     put: bytes
     remove: Remove
     ttl_ms: int
-    def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ..., may_damage_ledgers: bool = ..., ttl_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ..., clear: _Optional[_Union[Clear, _Mapping]] = ..., may_damage_ledgers: bool = ..., ttl_ms: _Optional[int] = ...) -> None: ...
 
 class Outcome(_message.Message):
     __slots__ = ["absent_at_anchor", "ended", "key", "lease_ended", "refusal", "replayed", "result", "standby", "state", "steps_differed", "text", "version"]
