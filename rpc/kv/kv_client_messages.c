@@ -277,6 +277,7 @@ static void read_rows(struct arena *arena, const Flotilla__V1__ScanResponse *sca
     reply->more = scan->more;
     if (scan->more) reply->resume = rpc_slice_from_bytes(scan->resume);
     reply->ranges_left = scan->ranges_left;
+    reply->cluster_version = scan->cluster_version;
     reply->as_of = scan->as_of;
 }
 

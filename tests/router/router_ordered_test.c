@@ -30,6 +30,12 @@ static bool on_committed(void *ctx, const struct range_event *events, uint32_t c
     return true;
 }
 
+static bool on_part(void *ctx, const struct range_event *events, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++)
+        buf_printf(&owner.told, "%c%lu ", events[i].key.data[0], events[i].version);
+    return true;
+}
+
 static size_t on_holds(void *ctx, size_t bytes) {
     owner.held_bytes = bytes;
     return owner.room_bytes;
@@ -64,6 +70,7 @@ static void pass(uint64_t us) {
 }
 
 static const struct router_watch_events events = {.committed = on_committed,
+                                                  .part = on_part,
                                                   .holds = on_holds,
                                                   .progress = on_progress,
                                                   .over = on_over,
@@ -216,16 +223,18 @@ Test(router_ordered, what_has_no_room_is_fetched_again) {
     expect_told("b12 c12 b13 h13 <13> ");
 }
 
-Test(router_ordered, a_transaction_beyond_all_bounds_ends_the_watch) {
+Test(router_ordered, a_transaction_beyond_all_bounds_is_told_in_parts) {
     begin("k");
+    owner.room_bytes = 2500;
+    router_watch_set_transaction_bytes_max(owner.watch, 2500);
     struct sent *left = TAKE(1);
-    TAKE(1);
-    for (size_t bytes = 0; bytes < ROUTER_WATCH_TRANSACTION_BYTES_MAX; bytes += 2 * (size_t)MIB) {
-        cr_assert(!owner.over);
-        if (bytes > 0) left = TAKE(1);
-        answer(left, "b5c5", 10, MIB);
-    }
-    cr_assert(owner.over);
+    answer(TAKE(1), "h5", 19, 1000);
+    answer(left, "b5c5d5", 19, 1000);
+    expect_told("");
+    answer(TAKE(1), "b5c5d5", 15, 1000);
+    answer(TAKE(1), "h5", 15, 1000);
+    expect_told("b15 c15 d15 h15 <15> ");
+    cr_assert(!owner.over && owner.held_bytes == 0);
 }
 
 Test(router_ordered, ranges_of_another_worker_get_a_request_of_their_own) {

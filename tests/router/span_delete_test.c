@@ -1,5 +1,7 @@
 /* The requests that delete a span, against a sorted table that stands for the cluster. */
 #include "router/span_delete.h"
+
+#include "base/control/features.h"
 #include "txn/safeguards.h"
 
 #include <criterion/criterion.h>
@@ -12,8 +14,8 @@
 static char names[KEYS][NAME_BYTES + 1];
 static uint64_t versions[KEYS]; /* 0: deleted */
 static uint64_t now;
-static uint32_t work_max, blind_deletes, scans, guards;
-static bool forgets_history;
+static uint64_t cleared[KEYS];  /* when a clear took the key */
+static uint32_t work_max, cluster_version, page_keys;
 static bool has_ledger; /* behind the keys */
 static struct router_span_delete deletion;
 
@@ -32,7 +34,8 @@ static void set_up(void) {
         cr_assert_eq(snprintf(names[i], sizeof(names[i]), "%05u", i), NAME_BYTES);
         versions[i] = ++now;
     }
-    work_max = KEYS;
+    work_max = page_keys = KEYS;
+    cluster_version = 10;
 }
 
 static void tear_down(void) {
@@ -41,23 +44,14 @@ static void tear_down(void) {
 
 TestSuite(span_delete, .init = set_up, .fini = tear_down);
 
-static void begin(struct slice start, struct slice end, uint64_t as_of) {
-    const struct router_span_delete_config config = {.start = start, .end = end, .as_of = as_of};
-    router_span_delete_done(&deletion);
-    router_span_delete_init(&deletion, &config);
-    if (!has_ledger && end.len == 0) /* the check's scan */
-        cr_assert_eq(router_span_delete_take(&deletion, &(struct router_reply){0}).code, ROUTER_OK);
-}
-
 static enum router_code answer_scan(const struct router_request *request) {
     static struct range_row rows[KEYS];
-    struct router_reply reply = {.rows = rows, .as_of = ++now};
+    struct router_reply reply = {.rows = rows, .as_of = ++now, .cluster_version = cluster_version};
     if (txn_key_is_protected(request->start)) {
         rows[0] = (struct range_row){.key = SLICE_LITERAL("@ledger:shop/d:ada"), .version = 1};
-        reply.row_count = 1;
+        reply.row_count = has_ledger;
         return router_span_delete_take(&deletion, &reply).code;
     }
-    scans++;
     uint32_t end = request->end.len > 0 ? number_of(request->end) : KEYS;
     for (uint32_t i = number_of(request->start); i < end && !reply.more; i++) {
         reply.more = reply.row_count == request->row_limit;
@@ -68,33 +62,59 @@ static enum router_code answer_scan(const struct router_request *request) {
     return router_span_delete_take(&deletion, &reply).code;
 }
 
-static enum txn_result judge(const struct txn_guard *guard) {
-    const uint64_t version = versions[number_of(guard->key)];
-    if (guard->kind == TXN_GUARD_VERSION)
-        return version == guard->version ? TXN_DONE : TXN_REFUSED_GUARD;
-    cr_assert_eq(guard->kind, TXN_GUARD_UNCHANGED);
-    if (forgets_history) return TXN_REFUSED_TOO_OLD;
-    for (uint32_t i = number_of(guard->key) + 1;
-         i < KEYS && slice_compare(key_of(i), guard->end) < 0; i++)
-        if (versions[i] > guard->version) return TXN_REFUSED_GUARD;
-    return version <= guard->version ? TXN_DONE : TXN_REFUSED_GUARD;
+/* Pages before and after a clear end at different keys. */
+static enum router_code answer_count(const struct router_request *request) {
+    struct router_reply reply = {0};
+    const uint32_t start = number_of(request->start);
+    const uint32_t end = request->end.len > 0 ? number_of(request->end) : KEYS;
+    const uint32_t page = request->at < deletion.cleared_at ? page_keys : page_keys / 3;
+    for (uint32_t i = start; i < end && !reply.more; i++) {
+        reply.more = i - start == page;
+        reply.resume = key_of(i);
+        reply.count += !reply.more && (request->at < cleared[i] ||
+                                       (versions[i] > 0 && versions[i] <= request->at));
+    }
+    return router_span_delete_take(&deletion, &reply).code;
+}
+
+static void clear(const struct txn_op *op) {
+    const uint32_t end = op->value.len > 0 ? number_of(op->value) : KEYS;
+    for (uint32_t i = number_of(op->key); i < end; i++) {
+        if (versions[i] == 0 || versions[i] > op->as_of) continue;
+        versions[i] = 0;
+        cleared[i] = now;
+    }
 }
 
 static enum router_code answer_write(const struct txn_command *command) {
-    struct txn_outcome outcome = {.result = command->op_count > work_max ? TXN_REFUSED_WORK : 0};
-    guards += command->guard_count;
-    for (uint32_t i = 0; i < command->guard_count && outcome.result == TXN_DONE; i++)
-        outcome.result = judge(&command->guards[i]);
+    struct txn_outcome outcome = {.result = command->op_count > work_max ? TXN_REFUSED_WORK : 0,
+                                  .commit_ts = ++now};
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        if (versions[number_of(command->guards[i].key)] != command->guards[i].version)
+            outcome.result = TXN_REFUSED_GUARD;
     for (uint32_t i = 0; outcome.result == TXN_DONE && i < command->op_count; i++) {
-        versions[number_of(command->ops[i].key)] = 0;
-        blind_deletes += command->ops[i].has_value;
+        if (command->ops[i].kind == TXN_OP_CLEAR)
+            clear(&command->ops[i]);
+        else
+            versions[number_of(command->ops[i].key)] = 0;
     }
     return router_span_delete_take(&deletion, &(struct router_reply){.outcome = &outcome}).code;
 }
 
 static enum router_code step(void) {
     const struct router_request request = router_span_delete_next(&deletion);
-    return request.op == ROUTER_SCAN ? answer_scan(&request) : answer_write(request.command);
+    if (request.op == ROUTER_WRITE) return answer_write(request.command);
+    return request.counts ? answer_count(&request) : answer_scan(&request);
+}
+
+/* Goes as far as the first write, or the first portion's scan. */
+static void begin(struct slice start, struct slice end, uint64_t as_of) {
+    const struct router_span_delete_config config = {.start = start, .end = end, .as_of = as_of};
+    router_span_delete_done(&deletion);
+    router_span_delete_init(&deletion, &config);
+    cr_assert_eq(step(), ROUTER_OK);
+    while (!has_ledger && deletion.check.scans)
+        cr_assert_eq(step(), ROUTER_OK);
 }
 
 static void finish(void) {
@@ -127,64 +147,30 @@ Test(span_delete, keeps_what_is_written_between_its_scan_and_its_write) {
     cr_assert(keys_left() == 2 && versions[7] > 0 && versions[2000] > 0);
 }
 
-Test(span_delete, deletes_blind_and_outruns_a_hot_key) {
-    begin(key_of(0), SLICE_EMPTY, 0);
-    for (uint32_t steps = 0; steps < 8; steps++) {
-        cr_assert_eq(step(), ROUTER_OK);
-        versions[7] = ++now;
-    }
-    cr_assert(deletion.finished && keys_left() == 1);
-    cr_assert_eq(deletion.deleted, KEYS - 1);
-    cr_assert_eq(blind_deletes, KEYS - 1);
-}
-
-Test(span_delete, needs_one_scan_for_several_portions_and_one_guard_for_each) {
-    begin(key_of(0), SLICE_EMPTY, 0);
+Test(span_delete, clears_once_and_counts_what_the_clear_took) {
+    cluster_version = FEATURE_CLUSTER_VERSION;
+    page_keys = 700;
+    versions[3] = 0;
+    begin(key_of(1), key_of(KEYS - 1), 0);
+    versions[7] = ++now;
+    cr_assert_eq(step(), ROUTER_OK);
+    cr_assert_eq(keys_left(), 3);
+    versions[8] = ++now;
     finish();
-    cr_assert(keys_left() == 0 && deletion.portions == 3);
-    cr_assert(scans == 1 && guards == 3);
+    cr_assert_eq(deletion.portions, 1);
+    cr_assert_eq(deletion.deleted, KEYS - 4);
 }
 
-Test(span_delete, keeps_a_write_at_either_bound_of_a_later_portion) {
-    static const uint32_t written[] = {ROUTER_PORTION_KEYS_MAX, 2 * ROUTER_PORTION_KEYS_MAX - 1};
-    for (uint32_t i = 0; i < 2; i++) {
-        set_up();
-        begin(key_of(0), SLICE_EMPTY, 0);
-        cr_assert(step() == ROUTER_OK && step() == ROUTER_OK);
-        versions[written[i]] = ++now;
-        finish();
-        cr_assert(keys_left() == 1 && versions[written[i]] > 0);
-        cr_assert_eq(deletion.deleted, KEYS - 1);
-    }
-}
-
-Test(span_delete, guards_each_key_if_an_interval_has_too_many_ranges) {
-    const struct router_reply invalid = {.code = ROUTER_INVALID};
+Test(span_delete, only_counts_if_it_resumes_a_clear) {
+    cluster_version = FEATURE_CLUSTER_VERSION;
     begin(key_of(0), SLICE_EMPTY, 0);
     cr_assert_eq(step(), ROUTER_OK);
-    cr_assert_eq(router_span_delete_take(&deletion, &invalid).code, ROUTER_OK);
-    cr_assert_eq(step(), ROUTER_OK);
-    cr_assert_eq(router_span_delete_take(&deletion, &invalid).code, ROUTER_INVALID);
+    const struct router_span_delete_config rest = {
+        .start = key_of(100), .as_of = deletion.as_of, .cleared_at = deletion.cleared_at};
+    router_span_delete_done(&deletion);
+    router_span_delete_init(&deletion, &rest);
     finish();
-    cr_assert(keys_left() == 0 && guards == KEYS);
-}
-
-Test(span_delete, guards_the_longest_key_by_itself) {
-    static const uint8_t longest[TXN_KEY_BYTES_MAX] = {'0'};
-    struct range_row row = {.key = slice_make(longest, sizeof(longest)), .version = 1};
-    const struct router_reply page = {.rows = &row, .row_count = 1, .as_of = now};
-    struct buf error = {0};
-    begin(SLICE_LITERAL("0"), SLICE_EMPTY, 0);
-    cr_assert_eq(router_span_delete_take(&deletion, &page).code, ROUTER_OK);
-    cr_assert_eq(txn_command_check(router_span_delete_next(&deletion).command, &error), STATUS_OK);
-    buf_done(&error);
-}
-
-Test(span_delete, guards_by_versions_once_a_scan_was_too_old) {
-    forgets_history = true;
-    begin(key_of(0), SLICE_EMPTY, 0);
-    finish();
-    cr_assert(keys_left() == 0 && blind_deletes == 0);
+    cr_assert(deletion.portions == 0 && deletion.deleted == KEYS - 100);
 }
 
 Test(span_delete, is_resumed_without_taking_later_writes) {

@@ -86,6 +86,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'rules/bank_history.c',
   'rules/disk_log.c',
   'rules/linearizability.c',
+  'rules/peek.c',
   'rules/rules.c',
   'rules/rules_bounds.c',
   'rules/rules_cache.c',

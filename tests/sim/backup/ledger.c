@@ -8,6 +8,7 @@
 
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
+#include "txn/reserved.h"
 
 #define RETRY_US 50000u
 #define BURST_MAX 12u
@@ -57,6 +58,18 @@ static void add_write(struct ledger_request *request, enum txn_op_kind kind, str
     op->value = slice_make(value, len);
 }
 
+/* Of the rows beside the account. */
+static void add_clear(struct ledger_request *request, struct slice account) {
+    struct slice bounds[2];
+    for (int i = 0; i < 2; i++) {
+        uint8_t *bound = arena_alloc(&request->ledger->arena, account.len + 1);
+        memcpy(bound, account.data, account.len);
+        bound[account.len] = (uint8_t)('/' + i);
+        bounds[i] = slice_make(bound, account.len + 1);
+    }
+    request->ops[request->command.op_count++] = txn_clear_op(bounds[0], bounds[1]);
+}
+
 static void add_sum(struct ledger_request *request, struct slice account, bool escrow) {
     struct sim *sim = request->ledger->sim;
     int64_t amount = (int64_t)prng_between(&sim->prng, 1, ACCOUNT_LIMIT / 3);
@@ -89,6 +102,9 @@ static void compose(struct ledger_request *request, struct prng *shape) {
     } else if (kind == AMEND) {
         add_write(request, prng_below(shape, 4) ? TXN_OP_PUT : TXN_OP_INSERT, some_row(ledger));
         if (large) add_sum(request, account, false);
+    } else if (kind == CANCEL && prng_below(shape, 2) == 0) {
+        add_clear(request, account);
+        if (large) add_clear(request, other);
     } else if (kind == CANCEL) {
         add_write(request, TXN_OP_DELETE, some_row(ledger));
         if (large) set_guard(request, TXN_GUARD_EXISTS, request->ops[0].key);

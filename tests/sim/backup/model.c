@@ -66,6 +66,15 @@ static void write_entry(struct model *model, const struct txn_op *add, uint64_t 
     buf_done(&value);
 }
 
+/* It at most doubles the versions. */
+static void clear(struct model *model, const struct txn_op *op, uint64_t ts) {
+    for (size_t i = 0, count = model->count; i < count; i++) {
+        const struct slice key = model->versions[i].key;
+        if (txn_op_writes(op, key) && exists(model, key))
+            write_version(model, (struct model_version){.key = key, .ts = ts, .deleted = true});
+    }
+}
+
 static bool guard_holds(const struct model *model, const struct txn_command *command) {
     if (command->guard_count == 0 || command->guards[0].kind == TXN_GUARD_ANCHOR) return true;
     return exists(model, command->guards[0].key) == (command->guards[0].kind == TXN_GUARD_EXISTS);
@@ -81,6 +90,10 @@ static bool run(struct model *model, const struct commit *commit) {
                                         .value = op->value,
                                         .ts = commit->answer->commit_ts,
                                         .deleted = op->kind == TXN_OP_DELETE};
+        if (op->kind == TXN_OP_CLEAR) {
+            clear(model, op, version.ts);
+            continue;
+        }
         if (op->kind == TXN_OP_INSERT && exists(model, op->key)) return false;
         if (op->kind == TXN_OP_DELETE && !exists(model, op->key)) continue;
         if (op->kind == TXN_OP_ADD) {
@@ -114,7 +127,7 @@ void model_init(struct model *model, const struct ledger *ledger, const char *ru
     qsort(commits, count, sizeof(commits[0]), compare_commits);
     *model = (struct model){0};
     model->versions =
-        arena_alloc(&model->arena, (count * 2 * LEDGER_OPS_MAX + 1) * sizeof(*model->versions));
+        arena_alloc(&model->arena, (count * 4 * LEDGER_OPS_MAX + 1) * sizeof(*model->versions));
     for (size_t i = 0; i < count; i++) {
         struct slice id = commits[i].command->request_id;
         if (!run(model, &commits[i]))

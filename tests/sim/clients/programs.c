@@ -13,6 +13,7 @@
 #include "storage/mvcc.h"
 #include "tests/sim/rules/rules.h"
 #include "txn/number.h"
+#include "txn/reserved.h"
 
 #define RETRY_US 20000u
 #define WITNESSES_AT_ONCE 16u
@@ -519,11 +520,20 @@ static struct txn_op make_op(const struct serial_step *step, struct arena *arena
         op.delta = step->value;
         op.minimum = -step->limit;
         op.maximum = step->limit;
+    } else if (step->verb == SERIAL_CLEAR) {
+        op = txn_clear_op(op.key, sim_program_key(step->last + 1));
     } else if (step->verb != SERIAL_DELETE) {
         op.kind = step->verb == SERIAL_PUT ? TXN_OP_PUT : TXN_OP_INSERT;
         op.value = number_text(arena, step->value);
     }
     return op;
+}
+
+/* For a cluster of the last release. */
+static void do_without_clears(struct serial_txn *txn) {
+    for (struct serial_step *step = txn->steps; step < txn->steps + txn->step_count; step++)
+        if (step->verb == SERIAL_CLEAR)
+            *step = (struct serial_step){.verb = SERIAL_DELETE, .keys = 1U << step->first, .first = step->first, .last = step->first};
 }
 
 /* It asks for what clients have seen last, so that it often holds. */
@@ -592,9 +602,10 @@ static uint32_t steps_in_conflict(const struct sim_program *program, struct slic
         for (uint32_t i = 0; i < txn->step_count; i++) {
             const struct serial_step *step = &txn->steps[i];
             const uint32_t touched = (steps >> i & 1) ? joined : joined << 1;
-            if (!step->interval || !(step->shown & touched)) continue;
+            const uint32_t guarded = step->verb == SERIAL_CLEAR ? step->keys : step->shown;
+            if (!step->interval || !(guarded & touched)) continue;
             steps |= 1U << i;
-            joined |= step->shown;
+            joined |= guarded;
         }
     }
     return steps;
@@ -778,6 +789,7 @@ struct sim_program *sim_program_start(struct sim *sim, const char *text, uint32_
     ASSERT_CMP(strlen(text), <, sizeof(program->text));
     memcpy(program->text, text, strlen(text));
     serial_parse(&program->txn, text, programs->hot, &sim->prng);
+    if (sim->config.finalized_us > 0) do_without_clears(&program->txn);
     if (program->txn.mode == SERIAL_ANONYMOUS) name_witness(program);
     program->txn.floor_ts = floor_of(programs, &program->txn);
     list_init(&program->in_all);

@@ -44,6 +44,7 @@ struct sim_watcher {
     uint64_t due_us;        /* of the watch's next turn, by the router's clock */
     bool over;
     bool ordered;
+    struct buf part_key; /* the last one of a transaction that goes on; empty: none does */
     size_t room_bytes; /* for its backlog, as a router's memory budget gives it; 0: no end */
     bool was_hurt;
     uint64_t events, events_counted;
@@ -149,6 +150,11 @@ static void earn_room(struct sim_watcher *watcher) {
     if (watcher->was_hurt && !watcher->sim->hurting) watcher->room_bytes = 0;
 }
 
+/* Every transaction that has to wait for room counts as too large to hold. */
+static bool has_parts(const struct sim_watcher *watcher) {
+    return watcher->sim->options.seed % 2 == 0;
+}
+
 /* Each batch lies above the progress of the one before, so their order needs no check here. */
 static bool on_committed(void *ctx, const struct range_event *events, uint32_t count,
                          uint64_t progress) {
@@ -162,11 +168,14 @@ static bool on_committed(void *ctx, const struct range_event *events, uint32_t c
                        (const char *)event->key.data, event->version, (int)before->key.len,
                        (const char *)before->key.data, before->version);
     }
-    if (progress < events[count - 1].version) /* none here is too large for a message */
+    if (watcher->part_key.len > 0 && slice_compare(events->key, slice_from_buf(&watcher->part_key)) <= 0)
+        sim_broken(watcher->sim, "an ordered watch tells by version and key", "a part of %" PRIu64 " goes back", events->version);
+    if (progress < events[count - 1].version && !(progress == 0 && has_parts(watcher)))
         sim_broken(watcher->sim, "an ordered watch tells transactions whole",
                    "a batch ends within the one of version %" PRIu64, events[count - 1].version);
     if (!on_changed(ctx, events, count)) return false;
-    on_progress(ctx, progress);
+    buf_assign(&watcher->part_key, progress == 0 ? events[count - 1].key : SLICE_EMPTY);
+    if (progress > 0) on_progress(ctx, progress);
     earn_room(watcher);
     return true;
 }
@@ -220,6 +229,8 @@ void sim_watcher_start(struct sim_router *router) {
     watcher->watch = router_watch_new(router->router, &interval, 1, after, true, &events, watcher);
     router_watch_narrow(watcher->watch, SLICE_EMPTY);
     if (watcher->ordered) router_watch_set_ordered(watcher->watch, 0);
+    if (watcher->ordered && has_parts(watcher)) router_watch_set_transaction_bytes_max(watcher->watch, 1);
+    buf_clear(&watcher->part_key);
     for (const struct bytesmap_node *node = bytesmap_next(&watcher->keys, NULL); node;
          node = bytesmap_next(&watcher->keys, node)) {
         struct told_key *known = CONTAINER_OF((struct bytesmap_node *)node, struct told_key, node);
@@ -270,6 +281,7 @@ void sim_watcher_free(struct sim_router *router) {
     bytesmap_done(&watcher->keys);
     buf_done(&watcher->start);
     buf_done(&watcher->end);
+    buf_done(&watcher->part_key);
     memory_free(watcher);
 }
 

@@ -59,6 +59,12 @@ static const struct workload {
     {"snapshot reads",
      {"serializable peek:a-l get:x put:y", "serializable peek:x fence:y-z fence:x-x put:x",
       "snapshot fence:x-y peek:z put:x", "write put:x put:y"}},
+    {"clears",
+     {"write put:x put:y add:z", "write clear:x-y add:z", "serializable get:a-l clear:x-z put:y",
+      "read get:a-l"}},
+    {"replacements",
+     {"write clear:a-l put:x insert:y", "write escrow:x escrow:y put:z",
+      "snapshot get:z clear:x-y add:x get:a-l", "read get:xyz"}},
     {"random", {NULL}},
     {"random", {NULL}},
 };
@@ -85,7 +91,7 @@ static void draw_program(struct sim *sim, struct buf *text) {
                                          "version:?",    "unchanged:?", "unchanged:?-?",
                                          "unchanged:?-?"};
     static const char *const ops[] = {"put:?", "delete:?", "insert:?",
-                                      "add:?", "escrow:?", "escrow:?"};
+                                      "add:?", "escrow:?", "escrow:?", "clear:?-?"};
     static const char *const others[] = {"get:?",  "get:xy",   "get:?-?", "lock:?", "lock:?-?",
                                          "peek:?", "peek:?-?", "save",    "undo"};
     static const char *const locks[] = {"claim:?", "claim:xy", "fence:?-?"};

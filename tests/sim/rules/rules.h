@@ -229,4 +229,10 @@ void sim_rules_dead_spans(const struct sim_node *node, const struct range_worker
 /* rules_locks.c */
 void sim_rules_lock_waits(struct sim *sim, const struct range_replica *replica);
 
+/* ---- peek.c ---- */
+
+/* The first row of a span of `data`, or its deletion if a clear up to `at` hides it. */
+bool sim_rules_peek(const struct sim_node *node, const struct storage_span *span, uint64_t at,
+                    struct buf *ret_key, struct buf *ret_row);
+
 #endif

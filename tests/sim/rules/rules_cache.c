@@ -24,7 +24,7 @@ static uint64_t peek(const struct sim_node *node, struct slice start, struct sli
     uint64_t commit_ts = 0;
     mvcc_span_bounds(STORAGE_DATA, start, end, &begin, &limit);
     const struct storage_span span = {STORAGE_DATA, slice_from_buf(&begin), slice_from_buf(&limit)};
-    if (memory_engine_peek_first(node->host.engine, &span, &key, ret_row))
+    if (sim_rules_peek(node, &span, MVCC_TS_MAX, &key, ret_row))
         ASSERT(mvcc_decode_version_key(slice_from_buf(&key), ret_user_key, &commit_ts) ==
                STATUS_OK);
     buf_done(&begin);

@@ -32,7 +32,7 @@ static uint64_t peek_at(const struct sim_node *node, struct slice key, uint64_t 
     mvcc_encode_version_key(&begin, key, at);
     mvcc_encode_version_key(&end, key, 0);
     const struct storage_span span = {STORAGE_DATA, slice_from_buf(&begin), slice_from_buf(&end)};
-    if (memory_engine_peek_first(node->host.engine, &span, &found, &row))
+    if (sim_rules_peek(node, &span, at, &found, &row))
         version = mvcc_version_of(slice_from_buf(&found));
     *ret_has_value = version > 0 && !mvcc_row_is_deletion(slice_from_buf(&row));
     buf_done(&begin);

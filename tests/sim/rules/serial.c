@@ -10,7 +10,7 @@ static const char *const modes[] = {"write",        "anonymous", "read", "stale"
                                     "serializable", "snapshot",  NULL};
 static const char *const verbs[] = {"get",  "peek",   "fence",  "claim",  "lock",    "save",
                                     "undo", "exists", "absent", "equals", "version", "unchanged",
-                                    "put",  "delete", "insert", "add",    "escrow",  NULL};
+                                    "put",  "delete", "clear", "insert", "add",    "escrow",  NULL};
 
 /* All keys, from `ts` until the next commit. */
 struct state {
@@ -133,6 +133,9 @@ static enum txn_result run_step(const struct serial_step *step, struct state *st
         return guard(!changed_since(state, step->keys, step->version));
     case SERIAL_DELETE:
         *row = (struct serial_row){0};
+        return TXN_DONE;
+    case SERIAL_CLEAR:
+        memset(row, 0, (step->last - step->first + 1) * sizeof(*row));
         return TXN_DONE;
     case SERIAL_PUT:
     case SERIAL_INSERT:

@@ -40,6 +40,7 @@ enum serial_verb {
     /* Operations: */
     SERIAL_PUT,
     SERIAL_DELETE,
+    SERIAL_CLEAR,
     SERIAL_INSERT,
     SERIAL_ADD,
     SERIAL_ESCROW,
