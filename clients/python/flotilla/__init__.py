@@ -33,6 +33,7 @@ from ._values import (Committed, Data, Event, Hold, HoldStatus, KeyOutcome, Mome
 from ._watch import AsyncWatch
 from ._writes import (Step, add, confirm, delete, if_absent, if_equals, if_exists, if_unchanged,
                       if_version, insert, put, release)
+from ._writes import clear as clear  # noqa: F401
 # These two stay out of __all__, so that `import *` does not hide Python's own.
 from ._writes import max as max, min as min  # noqa: F401
 

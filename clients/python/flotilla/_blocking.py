@@ -393,6 +393,7 @@ class Client:
     write = blocking(AsyncClient.write)
     put = blocking(AsyncClient.put)
     delete = blocking(AsyncClient.delete)
+    clear = blocking(AsyncClient.clear)
     delete_span = blocking(AsyncClient.delete_span)
     outcome = blocking(AsyncClient.outcome)
     look_up = blocking(AsyncClient.look_up)

@@ -263,6 +263,19 @@ class AsyncClient:
                                 idempotency_key=idempotency_key, fingerprint=fingerprint,
                                 same_steps=same_steps, scope=scope)
 
+    async def clear(self, prefix: Data | None = None, *, start: Data | None = None,
+                    end: Data | None = None, everything: bool = False, to_last_key: bool = False,
+                    request_id: Data | None = None, idempotency_key: Data | None = None,
+                    fingerprint: Data | None = None, same_steps: bool = False,
+                    scope: Data | None = None, may_damage_ledgers: bool = False,
+                    timeout: float | None = None) -> Written:
+        """A write that removes all keys of a span, given as for flotilla.clear."""
+        step = writes.clear(prefix, start=start, end=end, everything=everything,
+                            to_last_key=to_last_key)
+        return await self.write(step, request_id=request_id, idempotency_key=idempotency_key,
+                                fingerprint=fingerprint, same_steps=same_steps, scope=scope,
+                                may_damage_ledgers=may_damage_ledgers, timeout=timeout)
+
     async def put_bulk(self, rows: bulk.Pairs | AsyncIterable[bulk.Pair], *,
                        timeout: float | None = None) -> int:
         """Sets many keys from pairs of key and value, or from a mapping, and returns the number of
@@ -280,13 +293,14 @@ class AsyncClient:
                           end: Data | None = None, everything: bool = False,
                           to_last_key: bool = False, may_damage_ledgers: bool = False,
                           timeout: float | None = None) -> int:
-        """Deletes the keys with a prefix, or from `start` up to but not including `end`, and
-        returns their number. That is too low if an answer was lost. It is not atomic, and keeps
-        keys that are written meanwhile. `timeout` applies to each of its requests.
+        """Clears a span, given as for flotilla.clear, and then counts the keys that it had. The
+        number is too low if an answer was lost. It keeps keys that are written after it has begun.
+        `timeout` applies to each of its requests.
 
-        A `start` without an end needs `to_last_key`, and all keys need `everything`."""
-        request = errands.span_to_delete(prefix, start, end, everything, to_last_key)
-        request.may_damage_ledgers = to_flag(may_damage_ledgers)
+        It is atomic, unless the cluster is below version 11, which deletes a portion at a time."""
+        first, last = writes.span_to_delete(prefix, start, end, everything, to_last_key)
+        request = kv.DeleteSpanRequest(start=first, end=last, to_last_key=not last,
+                                       may_damage_ledgers=to_flag(may_damage_ledgers))
         return await errands.delete_span(self._session, request, timeout)
 
     async def outcome(self, request_id: Data | Unknown, key: Data | None = None, *,

@@ -10,7 +10,7 @@ from ._server import Server
 from ._session import Session
 from ._spans import anchor_of
 from ._values import (Data, KeyOutcome, Outcome, to_bytes, to_flag, to_idempotency_key,
-                      to_request_id, to_scope, to_span)
+                      to_request_id, to_scope)
 from ._writes import Step, reason_of, write_request
 from .v1 import kv_pb2 as kv
 
@@ -18,27 +18,10 @@ from .v1 import kv_pb2 as kv
 BRIEF = (("flotilla-brief", "1"),)
 
 
-def span_to_delete(prefix: Data | None, start: Data | None, end: Data | None,
-                   everything: bool, to_last_key: bool) -> kv.DeleteSpanRequest:
-    first, last = to_span(prefix, start, end)
-    for name, consent in ("everything", everything), ("to_last_key", to_last_key):
-        if not isinstance(consent, bool):
-            raise TypeError(f"{name} is True or False, not {type(consent).__name__}")
-    if everything and (prefix, start, end) != (None, None, None):
-        raise Invalid("give either everything=True, or the keys to delete")
-    if not (first or last or everything):
-        raise Invalid("give a prefix, a start or an end that is not empty; to delete all keys, "
-                      "give everything=True")
-    if start is not None and not last and not to_last_key:
-        raise Invalid(f"the span has no end, so it has every key from {quoted(first)} on, whatever "
-                      "its prefix; give a prefix or an end, or else to_last_key=True")
-    if last and first > last:
-        raise Invalid("the span to delete ends before its start; swap start and end")
-    return kv.DeleteSpanRequest(start=first, end=last, to_last_key=not last)
-
-
 async def delete_span(session: Session, request: kv.DeleteSpanRequest,
                       timeout: float | None) -> int:
+    """The server clears the span, and then counts it in as many requests as that takes. Below
+    cluster version 11, each request deletes some portions."""
     deleted, has_begun = 0, False
     while True:
         try:
@@ -47,12 +30,14 @@ async def delete_span(session: Session, request: kv.DeleteSpanRequest,
         except NotDone as error:
             if not has_begun:
                 raise
-            raise Unknown(f"a part of the span may be gone; repeat the call: {error}") from None
+            raise Unknown(f"keys of the span may be gone; repeat the call: {error}") from None
         deleted += answer.deleted
         if not answer.more:
             return deleted
-        has_begun = request.as_of > 0 or answer.deleted > 0  # the first call may only get `as_of`
+        # The first call may only get `as_of`.
+        has_begun = request.as_of > 0 or answer.deleted > 0 or answer.cleared_at > 0
         request.start, request.as_of = answer.resume, answer.as_of
+        request.cleared_at = answer.cleared_at
 
 
 def question_of(asked: Data | Unknown, key: Data | None, steps: Iterable[Step] | None,

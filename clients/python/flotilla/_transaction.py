@@ -91,6 +91,12 @@ class BufferedWrites:
         """Removes the key, if it exists."""
         self._attempt.write(writes.delete(key))
 
+    def clear(self, prefix: Data | None = None, *, start: Data | None = None,
+              end: Data | None = None, everything: bool = False, to_last_key: bool = False) -> None:
+        """As flotilla.clear. Later reads see it, and later writes in the span stay."""
+        self._attempt.write(writes.clear(prefix, start=start, end=end, everything=everything,
+                                         to_last_key=to_last_key))
+
     def add(self, key: Data, delta: int, minimum: int | None = None, maximum: int | None = None,
             escrow: bool = False, *, journal: bool = False, note: Data | None = None,
             wide: bool = False, must_exist: bool = False) -> None:

@@ -172,7 +172,8 @@ def to_one_key(key: Data) -> bytes:
     """For a step that would succeed on a prefix's own key, whatever else its span holds."""
     if isinstance(key, TuplePrefix):
         raise TypeError("expected one key, not a tuple's prefix, which is a span; give pack(...) "
-                        "for the tuple's own key, or use scan, delete_span or if_unchanged")
+                        "for the tuple's own key, or use scan, clear, delete_span or "
+                        "if_unchanged")
     return to_bytes(key)
 
 

@@ -8,6 +8,14 @@ from .v1 import kv_pb2 as kv
 Write = kv.Operation | kv.HoldEnd
 
 
+def has_action(write: Write, action: str) -> bool:
+    return isinstance(write, kv.Operation) and write.WhichOneof("action") == action
+
+
+def covers(clear: kv.Operation, key: bytes) -> bool:
+    return clear.key <= key and (not clear.clear.end or key < clear.clear.end)
+
+
 class WriteBuffer:
     """The function may add or drop writes while steps are under way."""
 
@@ -17,8 +25,10 @@ class WriteBuffer:
         self._savepoints = [(0, 0)]  # the server's, each behind so many writes
         self._sent = 0  # so many the server has after the last steps
         self._kept = 0  # so many of those have not been dropped since
-        self._by_key: dict[bytes, list[kv.Operation]] = {}  # only scans need it, so it lags
-        self._indexed = 0  # so many writes are in it
+        # Only scans need these positions in `writes`, so they lag.
+        self._by_key: dict[bytes, list[int]] = {}
+        self._clears: list[tuple[int, kv.Operation]] = []
+        self._indexed = 0  # so many writes are in them
 
     def add(self, write: Write, lease: int) -> None:
         self.writes.append(write)
@@ -26,7 +36,9 @@ class WriteBuffer:
 
     def drop_after(self, kept: int) -> None:
         for write in self.writes[kept:self._indexed]:
-            if isinstance(write, kv.Operation):
+            if has_action(write, "clear"):
+                self._clears.pop()
+            elif isinstance(write, kv.Operation):
                 self._by_key[write.key].pop()
         del self.writes[kept:], self._leases[kept:]
         self._kept, self._indexed = min(self._kept, kept), min(self._indexed, kept)
@@ -39,13 +51,23 @@ class WriteBuffer:
         return next((each.key for each in self.writes if isinstance(each, kv.Operation)), b"")
 
     def deletes(self, key: bytes) -> bool:
-        """Whether the last operation on the key is a delete."""
-        while self._indexed < len(self.writes):
-            if isinstance(write := self.writes[self._indexed], kv.Operation):
-                self._by_key.setdefault(write.key, []).append(write)
-            self._indexed += 1
-        operations = self._by_key.get(key)
-        return bool(operations and operations[-1].HasField("remove"))
+        """Whether the last operation on the key is a delete or a clear."""
+        self._index()
+        positions = self._by_key.get(key)
+        last = positions[-1] if positions else -1
+        if last >= 0 and has_action(self.writes[last], "remove"):
+            return True
+        return any(position > last and covers(clear, key) for position, clear in self._clears)
+
+    def _index(self) -> None:
+        for position, write in enumerate(self.writes[self._indexed:], self._indexed):
+            if not isinstance(write, kv.Operation):
+                continue
+            if write.HasField("clear"):
+                self._clears.append((position, write))
+            else:
+                self._by_key.setdefault(write.key, []).append(position)
+        self._indexed = len(self.writes)
 
     def take_steps(self) -> list[kv.TransactRequest]:
         """Give the savepoint behind them to `note_savepoint` before you take more."""

@@ -42,6 +42,36 @@ def delete(key: Data) -> kv.Operation:
     return kv.Operation(key=to_one_key(key), remove=kv.Remove())
 
 
+def clear(prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None,
+          everything: bool = False, to_last_key: bool = False) -> kv.Operation:
+    """Removes the keys with a prefix, or from `start` up to but not including `end`. It takes as
+    long for any number of keys. A write can have 100 clears, and a hold none.
+
+    A `start` without an end needs `to_last_key`, and all keys need `everything`."""
+    first, last = span_to_delete(prefix, start, end, everything, to_last_key)
+    # The server takes the least key for an empty start, and that may be the write's anchor.
+    return kv.Operation(key=first or b"\0", clear=kv.Clear(end=last, to_last_key=not last))
+
+
+def span_to_delete(prefix: Data | None, start: Data | None, end: Data | None,
+                   everything: bool, to_last_key: bool) -> tuple[bytes, bytes]:
+    first, last = to_span(prefix, start, end)
+    for name, consent in ("everything", everything), ("to_last_key", to_last_key):
+        if not isinstance(consent, bool):
+            raise TypeError(f"{name} is True or False, not {type(consent).__name__}")
+    if everything and (prefix, start, end) != (None, None, None):
+        raise Invalid("give either everything=True, or the keys to delete")
+    if not (first or last or everything):
+        raise Invalid("give a prefix, a start or an end that is not empty; to delete all keys, "
+                      "give everything=True")
+    if start is not None and not last and not to_last_key:
+        raise Invalid(f"the span has no end, so it has every key from {quoted(first)} on, whatever "
+                      "its prefix; give a prefix or an end, or else to_last_key=True")
+    if last and first > last:
+        raise Invalid("the span to delete ends before its start; swap start and end")
+    return first, last
+
+
 def add(key: Data, delta: int, minimum: int | None = None, maximum: int | None = None,
         escrow: bool = False, *, journal: bool = False, note: Data | None = None,
         wide: bool = False, must_exist: bool = False,

@@ -88,6 +88,39 @@ class Blocking(unittest.TestCase):
         self.assertEqual(self.db.delete_span(b"\xff"), 1)
         self.assertEqual(self.db.delete_span(start=b"\xfe", to_last_key=True), 1)
 
+    def test_a_scan_skips_what_its_transaction_clears_meanwhile(self):
+        db, key = self.db, self.key
+        db.write(*(flotilla.put(key + name, "") for name in "abcdefg"))
+
+        def scan(txn):
+            rows = txn.scan(key)
+            next(rows)
+            txn.put(key + "b", "")
+            txn.delete(key + "c")
+            txn.clear(start=key + "b", end=key + "e")
+            txn.put(key + "c", "")
+            with contextlib.suppress(KeyError), txn.savepoint():
+                txn.put(key + "d", "")
+                txn.clear(key + "f")
+                self.assertEqual(next(rows).key, f"{key}c".encode())
+                raise KeyError
+            txn.clear(key + "g")
+            return [row.key.decode()[len(key):] for row in rows]
+        self.assertEqual(db.transact(scan).value, ["e", "f"])
+        self.assertEqual(self.keys(), ["a", "c", "e", "f"])
+
+    def test_a_clear_from_the_first_key_has_an_anchor(self):
+        steps = [flotilla.clear(end=b"\0\1")]
+        self.db.write(*steps, request_id=self.key)
+        self.assertTrue(self.db.outcome(self.key, steps=steps).committed)
+
+    def test_a_clear_of_a_ledgers_rows_needs_consent(self):
+        key = "@ledger:cleared/key"
+        self.db.put(key, "", may_damage_ledgers=True)
+        self.assertRaises(flotilla.Invalid, self.db.clear, key)
+        self.db.clear(key, may_damage_ledgers=True)
+        self.assertIsNone(self.db.get(key))
+
     def test_a_span_that_is_partly_gone_is_never_not_done(self):
         more = kv.DeleteSpanResponse(deleted=1, more=True, resume=b"k5", as_of=7)
         with unittest.mock.patch.object(self.db._twin._session, "unary", unittest.mock.AsyncMock(
