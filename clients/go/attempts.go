@@ -82,6 +82,9 @@ func (c *Client) writingUnnamed(ctx context.Context, steps []Step, options []Opt
 	for _, guard := range w.Guards {
 		a.require(guard.Condition != nil, noCondition)
 	}
+	for _, operation := range w.Operations {
+		a.require(!lacksEnd(operation), noEnd)
+	}
 	a.ownsID = w.RequestId == nil && w.IdempotencyKey == nil
 	return a
 }

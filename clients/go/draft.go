@@ -11,13 +11,21 @@ type draft struct {
 	unnamed  []*savepoint          // the open ones among them, in order
 	hasSent  bool                  // a write has left the draft
 	firstKey []byte                // of the first operation
-	deleted  map[string]bool       // true for the keys whose last operation is a delete
-	flips    []string              // the keys whose entry there has changed, in order
+	clears   []Span                // in order
+	flipped  map[clearedKey]bool   // true where the key's last operation has reversed its default
+	flips    []clearedKey          // the entries there that have changed, in order
+}
+
+// A clearedKey is a key since its last clear. By default it is deleted if there is such a clear.
+type clearedKey struct {
+	key   string
+	clear int // counts from 1 in draft.clears; 0: none has the key
 }
 
 type savepoint struct {
 	position int    // in draft.unsent, until it is named
 	flips    int    // so many came before it
+	clears   int    // likewise
 	isNamed  bool   // the writes before it are sent
 	name     uint64 // then: what the server calls it
 }
@@ -33,20 +41,36 @@ func (d *draft) add(lease LeaseID, step Step) {
 		if d.firstKey == nil {
 			d.firstKey = operation.Key
 		}
-		if deletes := operation.GetRemove() != nil; deletes != d.hasDeleted(operation.Key) {
-			d.flips = append(d.flips, string(operation.Key))
+		if action := operation.GetClear(); action != nil {
+			d.clears = append(d.clears, Span{string(operation.Key), string(action.End)})
+		} else if deletes := operation.GetRemove() != nil; deletes != d.hasDeleted(operation.Key) {
+			d.flips = append(d.flips, clearedKey{string(operation.Key), d.lastClear(operation.Key)})
 			d.flip(d.flips[len(d.flips)-1])
 		}
 	}
 }
 
-func (d *draft) hasDeleted(key []byte) bool { return d.deleted[string(key)] }
+// hasDeleted tells whether the last operation on the key is a delete or a clear.
+func (d *draft) hasDeleted(key []byte) bool {
+	last := d.lastClear(key)
+	return (last > 0) != d.flipped[clearedKey{string(key), last}]
+}
 
-func (d *draft) flip(key string) {
-	if d.deleted == nil {
-		d.deleted = map[string]bool{}
+func (d *draft) lastClear(key []byte) int {
+	for number := len(d.clears); number > 0; number-- {
+		span := d.clears[number-1]
+		if span.Start <= string(key) && (span.End == "" || string(key) < span.End) {
+			return number
+		}
 	}
-	d.deleted[key] = !d.deleted[key]
+	return 0
+}
+
+func (d *draft) flip(key clearedKey) {
+	if d.flipped == nil {
+		d.flipped = map[clearedKey]bool{}
+	}
+	d.flipped[key] = !d.flipped[key]
 }
 
 // openWrite returns the write that takes the next step. It begins a new one after a savepoint, and
@@ -67,7 +91,7 @@ func (d *draft) openWrite(lease LeaseID) *kv.WriteRequest {
 
 func (d *draft) beginSavepoint() *savepoint {
 	d.sealed = len(d.unsent)
-	s := &savepoint{position: len(d.unsent), flips: len(d.flips)}
+	s := &savepoint{position: len(d.unsent), flips: len(d.flips), clears: len(d.clears)}
 	d.unnamed = append(d.unnamed, s)
 	return s
 }
@@ -86,6 +110,7 @@ func (d *draft) endSavepoint(s *savepoint, keep bool) {
 	for ; len(d.flips) > s.flips; d.flips = d.flips[:len(d.flips)-1] {
 		d.flip(d.flips[len(d.flips)-1])
 	}
+	d.clears = d.clears[:lesser(s.clears, len(d.clears))]
 	if s.isNamed {
 		d.unsent = []*kv.TransactRequest{{Step: &kv.TransactRequest_RollBackTo{RollBackTo: s.name}}}
 	} else {

@@ -13,7 +13,7 @@ import (
 type Step interface{ addTo(*kv.WriteRequest) }
 
 type (
-	// An Operation changes a key.
+	// An Operation changes a key, or clears a span.
 	Operation kv.Operation
 	// A Guard must hold, before the operations of its write, for that to be done.
 	Guard   kv.Guard
@@ -62,6 +62,36 @@ func Insert(key string, value []byte) Operation {
 // Delete removes the key, if it exists.
 func Delete(key string) Operation {
 	return Operation{Key: []byte(key), Action: &kv.Operation_Remove{Remove: &kv.Remove{}}}
+}
+
+// Clear removes all keys of the span, and takes as long for any number of them. The span needs an
+// End, unless it is a Prefix or Everything. A write can have 100 clears, and a hold none.
+func Clear(span Span) Operation { return clearOf(span, reachesLastKey(span)) }
+
+// ClearToLastKey is a Clear of every key from start on, whatever its prefix. For all keys, clear
+// the span Everything.
+func ClearToLastKey(start string) Operation { return clearOf(Span{Start: start}, start != "") }
+
+func clearOf(span Span, toLastKey bool) Operation {
+	if span.Start == "" { // the server takes the least key, and that may be the write's anchor
+		span.Start = Everything().Start
+	}
+	action := &kv.Clear{End: []byte(span.End), ToLastKey: toLastKey}
+	return Operation{Key: []byte(span.Start), Action: &kv.Operation_Clear{Clear: action}}
+}
+
+// reachesLastKey tells whether the span is meant to have no End.
+func reachesLastKey(span Span) bool {
+	return span.End == "" && span.Start != "" && (span == Everything() || span == Prefix(span.Start))
+}
+
+const noEnd = "the span to clear has no end; give a Prefix, an End or Everything(), or else " +
+	"give ClearToLastKey a start that is not empty"
+
+// lacksEnd tells whether the operation is a clear whose End may have been forgotten.
+func lacksEnd(operation *kv.Operation) bool {
+	action := operation.GetClear()
+	return action != nil && len(action.End) == 0 && !action.ToLastKey
 }
 
 // Max keeps the greater of the key's number and this one, which a missing key takes.

@@ -39,6 +39,45 @@ func TestRoundTripsAreTheReadsAndTheCommit(t *testing.T) {
 	equal(t, keysOf(db.Scan(ctx, flotilla.Prefix("trips/"), nil)), "[trips/a trips/c]")
 }
 
+func TestAScanSkipsWhatItsRunClearsMeanwhile(t *testing.T) {
+	const key, kept = "cleared/", "[cleared/c cleared/e cleared/f]"
+	putAll(key, "a", "b", "c", "d", "e", "f", "g")
+	must(db.Transact(ctx, func(txn *flotilla.Txn) error {
+		rows := txn.Scan(ctx, flotilla.Prefix(key), nil)
+		rows.Next()
+		txn.Write(flotilla.Put(key+"b", nil), flotilla.Delete(key+"c"))
+		txn.Clear(flotilla.Span{Start: key + "a", End: key + "e"})
+		txn.Put(key+"c", nil)
+		_ = txn.Savepoint(func() error {
+			txn.Write(flotilla.Put(key+"d", nil), flotilla.Clear(flotilla.Prefix(key+"f")))
+			return errGaveUp
+		})
+		txn.Clear(flotilla.Prefix(key + "g"))
+		equal(t, keysOf(rows), kept)
+		return rows.Err()
+	}))
+	equal(t, keysOf(db.Scan(ctx, flotilla.Prefix(key), nil)), kept)
+}
+
+func TestAClearFromTheFirstKeyHasAnAnchor(t *testing.T) {
+	all := []flotilla.Step{flotilla.Clear(flotilla.Span{End: "\x00\x01"})}
+	done := must(db.Write(ctx, all, flotilla.RequestID("first-key")))
+	version, err := db.OutcomeOfWrite(ctx, "first-key", all)
+	equal(t, []any{version, err}, []any{done.Version, nil})
+}
+
+func TestAClearWithoutAnEndNamesTheWayOut(t *testing.T) {
+	for _, step := range []flotilla.Step{flotilla.Clear(flotilla.Span{Start: "\xfe"}),
+		flotilla.Clear(flotilla.Prefix("")), flotilla.ClearToLastKey("")} {
+		inTxn := func(txn *flotilla.Txn) error { txn.Write(step); return nil }
+		for _, err := range []error{
+			errorOf(db.Write(ctx, []flotilla.Step{step})), errorOf(db.Transact(ctx, inTxn))} {
+			fails(t, err, flotilla.ErrInvalid, flotilla.ErrNotDone)
+			equal(t, strings.Contains(fmt.Sprint(err), "ClearToLastKey"), true)
+		}
+	}
+}
+
 func TestARunThatOnlyReadsRollsBack(t *testing.T) {
 	r := &relay{}
 	client, written := r.client(t), must(db.Put(ctx, "only-read", nil)).Version

@@ -73,6 +73,9 @@ func (t *Txn) WriteWithLease(id LeaseID, steps ...Step) {
 // Put buffers a write that sets one key.
 func (t *Txn) Put(key string, value []byte) { t.Write(Put(key, value)) }
 
+// Clear buffers a write that removes all keys of a span. Later writes in the span stay.
+func (t *Txn) Clear(span Span) { t.Write(Clear(span)) }
+
 // SetResult sets what the commit stores under the transaction's IdempotencyKey. With a Scope, a
 // result fails the transaction.
 func (t *Txn) SetResult(result []byte) {
@@ -211,6 +214,9 @@ func (t *Txn) buffer(lease LeaseID, steps []Step) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, step := range steps {
+		if operation, ok := step.(Operation); ok && lacksEnd(operation.wire()) {
+			t.fail(&failure{kind: ErrInvalid, text: noEnd})
+		}
 		t.draft.add(lease, step)
 	}
 }

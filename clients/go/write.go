@@ -70,9 +70,17 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, o ...Option)
 	return c.Write(ctx, []Step{Put(key, value)}, o...)
 }
 
-// DeleteSpan deletes the keys of a span, and returns their number. That is too low if an answer was
-// lost. It is not atomic, and keeps keys that are written meanwhile. The span needs an End, unless
+// Clear is a Write that removes all keys of a span. For an open end or a ledger's rows, give Write
+// the step ClearToLastKey or MayDamageLedgers.
+func (c *Client) Clear(ctx context.Context, span Span, options ...Option) (Written, error) {
+	return c.Write(ctx, []Step{Clear(span)}, options...)
+}
+
+// DeleteSpan clears a span, and then counts the keys that it had. The number is too low if an
+// answer was lost. It keeps keys that are written after it has begun. The span needs an End, unless
 // it is a Prefix or Everything.
+//
+// It is atomic, unless the cluster is below version 11, which deletes a portion at a time.
 func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ error) {
 	if err := checkDoomed(span, "DeleteToLastKey"); err != nil {
 		return 0, err
@@ -113,7 +121,7 @@ func checkDoomed(span Span, otherCall string) error {
 	if span == (Span{}) {
 		return invalid("the span to delete has no limits; to delete all keys, give Everything()")
 	}
-	if span.End == "" && span != Everything() && span != Prefix(span.Start) {
+	if span.End == "" && !reachesLastKey(span) {
 		return invalid("the span has no end, so it has every key from %q on, whatever its prefix; "+
 			"give a Prefix or an End, or else call %s", span.Start, otherCall)
 	}
@@ -134,7 +142,7 @@ func (c *Client) deleteSpan(ctx context.Context,
 		answer, err := unary[kv.DeleteSpanResponse](c.changing(ctx), "DeleteSpan", request,
 			"flotilla-brief", "1")
 		if hasBegun && errors.Is(err, ErrNotDone) {
-			return deleted, unknown(err, nil, nil) // a part of the span is gone
+			return deleted, unknown(err, nil, nil) // keys of the span may be gone
 		}
 		if err != nil {
 			return deleted, err
@@ -143,9 +151,11 @@ func (c *Client) deleteSpan(ctx context.Context,
 		if !answer.More {
 			return deleted, nil
 		}
-		hasBegun = request.AsOf > 0 || answer.Deleted > 0 // the first call may only get AsOf
+		// The first call may only get AsOf.
+		hasBegun = request.AsOf > 0 || answer.Deleted > 0 || answer.ClearedAt > 0
 		request.Start = answer.Resume
 		request.AsOf = answer.AsOf
+		request.ClearedAt = answer.ClearedAt
 	}
 }
 
