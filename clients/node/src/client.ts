@@ -4,7 +4,7 @@ import { basename } from "node:path";
 
 import { withReason } from "./abort";
 import { putBulk, type Pairs } from "./bulk";
-import { deleteSpan, type DeleteSpanOptions } from "./deletion";
+import { clear, deleteSpan, type ClearOptions, type DeleteSpanOptions } from "./deletion";
 import { Invalid, type Unknown } from "./errors";
 import { withFallbackLease } from "./expiring";
 import * as holds from "./holds";
@@ -312,9 +312,20 @@ export class Client {
     return this.write([remove(key)], options);
   }
 
+  /** A write that deletes all keys of a prefix or an interval. */
+  async clear(
+    span: Span, options: ClearOptions & WriteOptions & ScopeOptions = {},
+  ): Promise<Written> {
+    checkOptions(options, "everything", "toLastKey", ...WRITE_OPTIONS, "scope");
+    const { everything, toLastKey, ...others } = options;
+    return this.write([clear(span, { everything, toLastKey })], others);
+  }
+
   /**
-   * Deletes the keys of a prefix or an interval, and returns how many. It is not atomic, and keeps
-   * keys that are written after it has begun. `timeoutMs` applies to each of its calls.
+   * Clears a prefix or an interval, and then counts the keys that it had. It keeps keys that are
+   * written after it has begun. `timeoutMs` applies to each of its calls.
+   *
+   * It is atomic, unless the cluster is below version 11, which deletes a portion at a time.
    */
   async deleteSpan(span: Span, options: DeleteSpanOptions = {}): Promise<number> {
     checkOptions(options, "everything", "toLastKey", "mayDamageLedgers", ...CALL_OPTIONS);

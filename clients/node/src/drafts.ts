@@ -8,6 +8,7 @@ interface Savepoint {
   position: number;
   /** So many came before it. */
   flips: number;
+  clears: number;
   /** What the server calls it, once the entries before it are sent. */
   name?: string;
 }
@@ -23,7 +24,10 @@ export class Draft {
   private taken = 0; // of the entries
   private readonly open: Savepoint[] = [];
   // These keys have one character a byte.
-  private readonly deleted = new Set<string>(); // those whose last operation is a delete
+  private readonly clears: { start: string; end: string }[] = []; // an empty end sets no limit
+  // A key counts as deleted if a clear has it. Its last operation since then may reverse that, and
+  // then this set has the result of `sinceClear`.
+  private readonly flipped = new Set<string>();
   private readonly flips: string[] = []; // those that have entered or left that set, in order
 
   /** With the entries of another attempt, it makes the same writes. */
@@ -33,8 +37,9 @@ export class Draft {
     return this.open.length > 0;
   }
 
-  keys(): Buffer[] {
-    return this.entries.flatMap((entry) => ("operation" in entry ? [entry.operation.key] : []));
+  writesKey(key: Buffer): boolean {
+    return this.lastClear(key.toString("latin1")) > 0
+      || this.entries.some((entry) => "operation" in entry && entry.operation.key.equals(key));
   }
 
   firstKey(): Buffer | undefined {
@@ -45,22 +50,30 @@ export class Draft {
     return this.entries.some((entry) => "operation" in entry || "holdEnd" in entry);
   }
 
+  /** Whether the last operation on the key is a delete or a clear. */
   hasDeleted(key: string): boolean {
-    return this.deleted.has(key);
+    const last = this.lastClear(key);
+    return last > 0 !== this.flipped.has(sinceClear(last, key));
   }
 
   write(operation: OperationStep["operation"], lease?: string): void {
     this.entries.push({ operation, lease });
-    const deletes = Boolean(operation.remove);
-    if (!deletes && this.deleted.size === 0) return;
+    const { clear, remove } = operation;
+    if (!clear && !remove && this.flipped.size + this.clears.length === 0) return;
     const key = operation.key.toString("latin1");
-    if (deletes === this.deleted.has(key)) return;
-    this.flips.push(key);
-    this.flip(key);
+    if (clear) {
+      this.clears.push({ start: key, end: (clear.end as Buffer).toString("latin1") });
+    } else if (Boolean(remove) !== this.hasDeleted(key)) {
+      const name = sinceClear(this.lastClear(key), key);
+      this.flips.push(name);
+      this.flip(name);
+    }
   }
 
   beginSavepoint(): Savepoint {
-    const savepoint = { position: this.entries.length, flips: this.flips.length };
+    const savepoint = {
+      position: this.entries.length, flips: this.flips.length, clears: this.clears.length,
+    };
     this.entries.push({ begins: savepoint });
     this.open.push(savepoint);
     return savepoint;
@@ -71,7 +84,8 @@ export class Draft {
       throw new Invalid("two savepoints overlap; await each before you begin the next");
     }
     if (keep) return;
-    for (const key of this.flips.splice(savepoint.flips)) this.flip(key);
+    for (const name of this.flips.splice(savepoint.flips)) this.flip(name);
+    this.clears.length = savepoint.clears;
     if (savepoint.position >= this.taken) this.entries.length = savepoint.position;
     else this.entries.push({ backTo: savepoint });
   }
@@ -83,9 +97,23 @@ export class Draft {
     return unsent.filter((entry) => !("begins" in entry) || this.open.includes(entry.begins));
   }
 
-  private flip(key: string): void {
-    if (!this.deleted.delete(key)) this.deleted.add(key);
+  /** The number of the last clear that has the key, from 1 on; or 0. */
+  private lastClear(key: string): number {
+    for (let number = this.clears.length; number > 0; number--) {
+      const { start, end } = this.clears[number - 1];
+      if (start <= key && (end === "" || key < end)) return number;
+    }
+    return 0;
   }
+
+  private flip(name: string): void {
+    if (!this.flipped.delete(name)) this.flipped.add(name);
+  }
+}
+
+/** Names a key for the time after a clear, so that a later clear overrules all earlier flips. */
+function sinceClear(clear: number, key: string): string {
+  return `${clear} ${key}`;
 }
 
 /** Neighbouring writes under one lease share a step. */

@@ -5,7 +5,8 @@ export type {
   ClientOptions, ConfirmOptions, HoldOptions, LockOptions, PutOptions, ReadMode, ReadOptions,
   WriteOptions,
 } from "./client";
-export type { DeleteSpanOptions } from "./deletion";
+export { clear } from "./deletion";
+export type { ClearOptions, DeleteSpanOptions } from "./deletion";
 export {
   Aborted, Compacted, Conflict, Denied, Ended, FlotillaError, HistoryBroken, Incomplete, Inexact,
   Invalid, NotDone, Refused, Standby, Unavailable, Unknown,

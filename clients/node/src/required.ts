@@ -22,7 +22,7 @@ export async function checkGuard(
   const { key, exists, equals, version, unchanged } = guard;
   if (unchanged) {
     // A read of the transaction's own write is not validated.
-    if (attempt.draft.keys().some((each) => each.equals(key))) {
+    if (attempt.draft.writesKey(key)) {
       throw new Invalid(`the transaction has written ${quoted(key)}; require this guard first`);
     }
     const end = unchanged.end as Buffer;

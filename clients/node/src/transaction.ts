@@ -2,6 +2,7 @@
 /* eslint-disable prefer-rest-params -- a rest parameter would show in the declared types */
 import { aborted, onAbort } from "./abort";
 import { asksForLock, type Carrier } from "./carriers";
+import { clear, type ClearOptions } from "./deletion";
 import { addStep, Draft, type Entry } from "./drafts";
 import {
   Conflict, Denied, Ended, Invalid, Refused, Standby, Unavailable, unknown, type NotDone, type Once,
@@ -421,6 +422,12 @@ export class Transaction {
   delete(key: Data): void {
     checkCount("txn.delete", arguments, 1);
     this.attempt.write(remove(key));
+  }
+
+  /** Deletes all keys of a prefix or an interval. Later writes in the span stay. */
+  clear(span: Span, options: ClearOptions = {}): void {
+    checkCount("txn.clear", arguments, 2);
+    this.attempt.write(clear(span, options));
   }
 
   /** Adds to a number. The commit is refused if the sum is out of bounds. */

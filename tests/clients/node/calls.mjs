@@ -26,6 +26,9 @@ withClient("raw changes of a ledger need consent", async (db) => {
   const steps = [put(key, "1")];
   await db.write(steps, consent);
   await assert.rejects(db.write(steps), Invalid);
+  await assert.rejects(db.clear(key), Invalid);
+  await db.clear(key, consent);
+  await db.put(key, "", consent);
   await assert.rejects(db.deleteSpan(key), Invalid);
   await db.deleteSpan(key, consent);
   assert.ok(!await db.get(key));

@@ -7,7 +7,9 @@ import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
-import { add, Conflict, put, Unavailable, Unknown } from "../../../clients/node/dist/index.js";
+import {
+  add, clear, Client, Conflict, ifUnchanged, put, Unavailable, Unknown,
+} from "../../../clients/node/dist/index.js";
 import { clientOf, grpc, Relay, serve } from "./relay.mjs";
 
 const CLIENT = new URL("../../../clients/node/dist/index.js", import.meta.url);
@@ -41,6 +43,39 @@ test("an unknown outcome spells its id for a program and for the shell", async (
   const requestId = Buffer.from("0200ff", "hex");
   const { message } = await unknownAfter(t, (txn) => txn.put("spelt", ""), { requestId });
   assert.match(message, /Buffer.from\("0200ff", "hex"\) .*--request-id-hex 0200ff\)/);
+});
+
+test("a scan skips what its transaction clears meanwhile", async (t) => {
+  const [db, key] = [await new Relay({}).client(t), "cleared/"];
+  const { version } = await putAll(db, key, "abcdefg");
+  const nameOf = (row) => row.key.toString().slice(key.length);
+  const { value } = await db.transact(async (txn) => {
+    let shown = "";
+    for await (const row of txn.scan(key)) {
+      shown += nameOf(row);
+      if (shown !== "a") continue;
+      txn.put(`${key}b`, "");
+      txn.delete(`${key}c`);
+      txn.clear({ start: `${key}b`, end: `${key}e` });
+      txn.put(`${key}c`, "");
+      await assert.rejects(
+        txn.savepoint(() => giveUp(txn.put(`${key}d`, ""), txn.clear(`${key}f`))), RangeError);
+      txn.clear(`${key}g`);
+    }
+    return shown;
+  });
+  assert.deepEqual([value, (await db.scan(key).toArray()).map(nameOf).join("")], ["acef", "acef"]);
+  await assert.rejects(db.transact((txn) => {
+    txn.clear(key);
+    return txn.require(ifUnchanged(`${key}a`, version));
+  }), /require this guard first/);
+});
+
+test("a clear from the first key has an anchor", async (t) => {
+  const [db, steps] = [new Client(), [clear({ end: "\0\x01" })]];
+  t.after(() => db.close());
+  await db.write(steps, { requestId: "first-key" });
+  assert.ok((await db.outcome("first-key", { steps })).committed);
 });
 
 test("round trips are the reads and the commit", async (t) => {
