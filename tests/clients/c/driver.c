@@ -256,6 +256,10 @@ static void add_step(struct flotilla_command *command, const char *step) {
     if (behind(step, "if_absent")) flotilla_command_if_absent(command, pair.key);
     if (behind(step, "if_equals")) flotilla_command_if_equals(command, pair.key, pair.value);
     if (behind(step, "if_version")) flotilla_command_if_version(command, pair.key, (uint64_t)value);
+    if (behind(step, "clear")) {
+        const struct flotilla_interval span = span_of(pair.key);
+        flotilla_command_clear(command, &span, 0);
+    }
     if (behind(step, "unchanged")) {
         const struct flotilla_interval span = span_of(pair.key);
         if (span.prefix)
@@ -280,6 +284,16 @@ static enum flotilla_code put_bulk(struct flotilla_command *command) {
     enum flotilla_code code =
         flotilla_put_bulk(db, pair_count > 0 ? pairs : NULL, pair_count, &options, &written);
     set_result((int64_t)written);
+    return code;
+}
+
+static enum flotilla_code clear(struct flotilla_command *command) {
+    struct flotilla_write_options options = *writing("-");
+    options.idempotency_key = own(words[1]);
+    const struct flotilla_interval span = span_of(word(0));
+    enum flotilla_code code =
+        flotilla_clear(db, &span, words[2] ? FLOTILLA_TO_LAST_KEY : 0, &options);
+    set_text(flotilla_last(db)->replayed ? "replayed" : "");
     return code;
 }
 
@@ -311,18 +325,28 @@ static struct flotilla_interval scanned_span(void) {
     return span;
 }
 
+static enum flotilla_code write_own(struct flotilla_txn *txn) {
+    enum flotilla_code code = FLOTILLA_OK;
+    if (option("clear")) {
+        const struct flotilla_interval span = span_of(text_option("clear"));
+        code = flotilla_txn_clear(txn, &span, 0);
+    }
+    if (option("put") && code == FLOTILLA_OK)
+        code = flotilla_txn_put(txn, text_option("put"), flotilla_text("own"));
+    if (option("delete") && code == FLOTILLA_OK)
+        code = flotilla_txn_delete(txn, text_option("delete"));
+    return code;
+}
+
 static enum flotilla_code list_in_txn(struct flotilla_txn *txn, void *ctx) {
+    const enum flotilla_code code = write_own(txn);
     const struct flotilla_interval span = scanned_span();
     const struct flotilla_txn_scan_options options = {.size = sizeof(options),
                                                       .after = text_option("after"),
                                                       .snapshot = option("snapshot") != NULL,
                                                       .lock = option("lock") != NULL,
                                                       .keys_only = option("keys_only") != NULL};
-    enum flotilla_code code = FLOTILLA_OK;
     result[0] = '\0';
-    if (option("put")) code = flotilla_txn_put(txn, text_option("put"), flotilla_text("own"));
-    if (option("delete") && code == FLOTILLA_OK)
-        code = flotilla_txn_delete(txn, text_option("delete"));
     return code == FLOTILLA_OK ? flotilla_txn_scan_with(txn, &span, &options, list_row, ctx) : code;
 }
 
@@ -584,6 +608,7 @@ static const struct {
                 {"keep", keep},
                 {"write", write_steps},
                 {"put_bulk", put_bulk},
+                {"clear", clear},
                 {"delete_span", delete_span},
                 {"rows", list_rows},
                 {"count_keys", count_keys},

@@ -2,8 +2,8 @@
 import { createInterface } from "node:readline";
 
 import {
-  add, Client, Denied, Ended, HistoryBroken, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion,
-  insert, max, min, NotDone, put, Refused, remove, Standby, tuples, Unknown,
+  add, clear, Client, Denied, Ended, HistoryBroken, ifAbsent, ifEquals, ifExists, ifUnchanged,
+  ifVersion, insert, max, min, NotDone, put, Refused, remove, Standby, tuples, Unknown,
 } from "../../../clients/node/dist/index.js";
 
 let db;
@@ -26,6 +26,7 @@ function spanOf(word) {
 const steps = {
   put, insert, delete: remove, if_exists: ifExists, if_absent: ifAbsent, if_equals: ifEquals,
   add: (key, delta) => add(key, BigInt(delta)),
+  clear: (word) => clear(spanOf(word)),
   if_version: (key, version) => ifVersion(key, BigInt(version)),
   unchanged: (word, version) => ifUnchanged(spanOf(word), BigInt(version)),
 };
@@ -92,6 +93,11 @@ const commands = {
   async put_bulk(...pairs) {
     return db.putBulk(pairs.map((pair) => pair.split("=")));
   },
+  async clear(span, key, toLastKey) {
+    const done = await db.clear(spanOf(span),
+      { idempotencyKey: key === "-" ? undefined : key, toLastKey: Boolean(toLastKey) });
+    return done.replayed ? "replayed" : "";
+  },
   async delete_span(span) {
     await db.deleteSpan(spanOf(span));
   },
@@ -109,12 +115,15 @@ const commands = {
     return db.currentVersion();
   },
   async rows(span, ...words) {
-    const { in_txn: inTxn, put: own, delete: gone, version, ...options } = Object.fromEntries(
+    const {
+      in_txn: inTxn, clear: cleared, put: own, delete: gone, version, ...options
+    } = Object.fromEntries(
       words.map((word) => word.replace("keys_only", "keysOnly").split("="))
         .map(([name, value = true]) => [name, value]));
     if (options.limit) options.limit = Number(options.limit);
     if (options.at) options.at = BigInt(options.at);
     const read = async (reader) => {
+      if (cleared) reader.clear(spanOf(cleared));
       if (own) reader.put(own, "own");
       if (gone) reader.delete(gone);
       const scan = reader.scan(spanOf(span), options);

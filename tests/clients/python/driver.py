@@ -37,6 +37,8 @@ def step_of(word):
         span = span_of(key)
         return flotilla.if_unchanged(span.get("start", span.get("prefix")), int(value),
                                      end=span.get("end"))
+    if name == "clear":
+        return flotilla.clear(**span_of(key))
     if name in ("add", "if_version"):
         return getattr(flotilla, name)(key, int(value))
     if name in ("delete", "if_exists", "if_absent"):
@@ -119,6 +121,11 @@ class Commands:
     def put_bulk(self, *pairs):
         return str(self.db.put_bulk(pair.split("=") for pair in pairs))
 
+    def clear(self, span: str, key: str, to_last_key: str = "") -> str:
+        done = self.db.clear(**span_of(span), idempotency_key=own(key),
+                             to_last_key=bool(to_last_key))
+        return "replayed" if done.replayed else ""
+
     def delete_span(self, span):
         self.db.delete_span(**span_of(span))
 
@@ -139,10 +146,12 @@ class Commands:
         options = span_of(span)
         for name, _, value in (word.partition("=") for word in words):
             options[name] = int(value) if name in ("limit", "at") else value or True
-        in_txn, put, delete, version = (options.pop(name, None)
-                                        for name in ("in_txn", "put", "delete", "version"))
+        in_txn, clear, put, delete, version = (
+            options.pop(name, None) for name in ("in_txn", "clear", "put", "delete", "version"))
 
         def read(reader):
+            if clear:
+                reader.clear(**span_of(clear))
             if put:
                 reader.put(put, "own")
             if delete:

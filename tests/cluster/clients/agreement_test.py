@@ -107,6 +107,29 @@ WRITES: Table = [
     ("delete_span @b..@d", "ok"),
     ("delete_span @f", "ok"),
     ("rows @", "ok @a=-1 @d=4")]
+# A range begins at @b, and another at @c.
+CLEARS: Table = [
+    ("clear @c..@a -", "not-done"),
+    ("clear @b..@b -", "not-done"),
+    ("clear .. -", "not-done"),
+    ("clear ~.. -", "not-done"),
+    ("write put:@d:4 clear:~..", "not-done"),
+    ("rows @ in_txn clear=~.. put=@d", "not-done"),
+    ("write clear:@ if_absent:@a", "refused guard"),
+    ("rows @", ALL),
+    ("write if_exists:@a put:@aa:4 clear:@a..@cc insert:@b:5 add:@c:6 put:@cc:7", "ok"),
+    ("rows @", "ok @b=5 @c=6 @cc=7"),
+    ("rows @ in_txn clear=@a..@cc put=@bb", "ok @bb=own @cc=7"),
+    ("rows @", "ok @bb=own @cc=7"),
+    ("clear @ @once", "ok"),
+    ("write put:@b:later put:~@:last", "ok"),
+    ("clear @ @once", "ok replayed"),
+    ("clear @b @once", "refused mismatch"),
+    ("rows ~", "ok ~@=last"),
+    ("clear ~.. - to_last_key", "ok"),
+    ("rows ~", "ok"),
+    ("rows @", "ok @b=later"),
+    ("rows @ at={first}", ALL)]
 # These keys exist too: ("@",) from before {first}, then ("@", 0) and ("@\0",). The last begins with
 # the bytes of the first, but lies outside of its prefix.
 TUPLES: Table = [
@@ -120,6 +143,7 @@ TUPLES: Table = [
     ("delete_span (@)", "ok"),
     ("write unchanged:(@):{last} put:@total:2", "refused guard"),
     ("rows (@)", "ok"),
+    ("clear (@) -", "ok"),
     ("rows \2@", "ok ?@???=other")]
 
 
@@ -140,10 +164,35 @@ class PagedCount(grpc.GenericRpcHandler):
         return page.SerializeToString()
 
 
+class PagedDeletion(grpc.GenericRpcHandler):
+    """A server that dates a deletion of a..z, clears the span, and counts it. It refuses any other
+    request. Like an older server, it also refuses a `cleared_at` that is spelt out as 0."""
+
+    PAGES = {
+        (b"a", 0, 0): kv.DeleteSpanResponse(more=True, resume=b"a", as_of=7),
+        (b"a", 7, 0): kv.DeleteSpanResponse(more=True, resume=b"f", as_of=7, cleared_at=9),
+        (b"f", 7, 9): kv.DeleteSpanResponse(deleted=1, as_of=7, cleared_at=9)}
+    NOT_CLEARED = bytes([kv.DeleteSpanRequest.CLEARED_AT_FIELD_NUMBER << 3, 0])
+
+    def service(self, details):
+        if details.method.endswith("/DeleteSpan"):
+            return grpc.unary_unary_rpc_method_handler(self.delete)
+        return None
+
+    def delete(self, message, context):
+        asked = kv.DeleteSpanRequest.FromString(message)
+        page = self.PAGES.get((asked.start, asked.as_of, asked.cleared_at))
+        if page is None or self.NOT_CLEARED in message:
+            context.abort(grpc.StatusCode.INVALID_ARGUMENT, f"unexpected: {message!r}")
+        return page.SerializeToString()
+
+
 class Agreement(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
-        servers = cls.enterClassContext(cluster.Cluster(nodes=1, split_keys="m", secure=False))
+        bounds = ["m", *(f"{language}/test_clears/{key}" for language in DRIVERS for key in "bc")]
+        servers = cls.enterClassContext(
+            cluster.Cluster(nodes=1, split_keys=",".join(sorted(bounds)), secure=False))
         cls.drivers = [cls.enterClassContext(Driver(language, servers.router_address))
                        for language in DRIVERS]
         cls.db = cls.enterClassContext(flotilla.Client(servers.router_address, timeout=60))
@@ -184,14 +233,27 @@ class Agreement(unittest.TestCase):
     def test_questions_about_a_span(self) -> None:
         self.play_all(QUESTIONS)
 
-    def test_a_count_adds_up_its_pages_at_one_version(self) -> None:
-        server = grpc.server(concurrent.futures.ThreadPoolExecutor(4), [PagedCount()])
+    def serve(self, handler: grpc.GenericRpcHandler) -> str:
+        server = grpc.server(concurrent.futures.ThreadPoolExecutor(4), [handler])
         address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
         server.start()
         self.addCleanup(server.stop, 0)
+        return address
+
+    def test_a_count_adds_up_its_pages_at_one_version(self) -> None:
+        address = self.serve(PagedCount())
         for language in DRIVERS:
             with self.subTest(language), Driver(language, address) as driver:
                 self.assertEqual(driver.ask("count_keys a..z"), f"ok {2**32 + 100}")
+
+    def test_a_deletion_passes_back_the_version_of_its_clear(self) -> None:
+        address = self.serve(PagedDeletion())
+        for language in DRIVERS.keys() - {"c"}:  # which clears and counts by itself
+            with self.subTest(language), Driver(language, address) as driver:
+                self.assertEqual(driver.ask("delete_span a..z"), "ok")
+
+    def test_clears(self) -> None:
+        self.play_all(CLEARS)
 
     def test_guards_operations_and_bulk_work(self) -> None:
         self.play_all(WRITES)

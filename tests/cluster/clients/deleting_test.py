@@ -42,6 +42,7 @@ class Deleting(unittest.TestCase):
             if not answer.more:
                 return deleted, answer.as_of
             request.start, request.as_of = answer.resume, answer.as_of
+            request.cleared_at = answer.cleared_at
 
     def test_a_span_over_two_ranges_goes_and_a_repetition_keeps_later_writes(self):
         self.fill(b"grpc/", 3000)
@@ -87,7 +88,7 @@ class Deleting(unittest.TestCase):
         self.assertLess(metric(self.c.nodes[0], "range_row_cache_misses_total") - before, 300)
         self.assertEqual(self.keys("blind/"), [])
 
-    def test_the_command_takes_large_values_in_smaller_portions(self):
+    def test_the_command_takes_large_values(self):
         self.fill(b"large/", 24, b"x" * (1 << 20))
         code, out, err = self.shell("delete-span", "--prefix", "large/", "--json")
         self.assertEqual(code, 0, err)

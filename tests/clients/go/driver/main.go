@@ -95,6 +95,7 @@ var commands = map[string]func(w []string) (any, error){
 	"write":    write,
 	"put_bulk": putBulk,
 	"rows":     listRows,
+	"clear":    clearSpan,
 	"delete_span": func(w []string) (any, error) {
 		return nothing(db.DeleteSpan(ctx, spanOf(w[0])))
 	},

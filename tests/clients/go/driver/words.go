@@ -29,6 +29,8 @@ func stepOf(word string) flotilla.Step {
 		return flotilla.Insert(key, []byte(value))
 	case "delete":
 		return flotilla.Delete(key)
+	case "clear":
+		return flotilla.Clear(spanOf(key))
 	case "add":
 		return flotilla.Add(key, number(value))
 	case "if_exists":
@@ -52,6 +54,23 @@ func write(words []string) (any, error) {
 		all = append(all, stepOf(word))
 	}
 	return nothing(db.Write(ctx, all))
+}
+
+func clearSpan(words []string) (_ any, err error) {
+	var once []flotilla.Option
+	if words[1] != "-" {
+		once = append(once, flotilla.IdempotencyKey(words[1]))
+	}
+	var done flotilla.Written
+	if span := spanOf(words[0]); len(words) > 2 {
+		done, err = db.Write(ctx, steps{flotilla.ClearToLastKey(span.Start)}, once...)
+	} else {
+		done, err = db.Clear(ctx, span, once...)
+	}
+	if done.Replayed {
+		return "replayed", nil
+	}
+	return "", err
 }
 
 func putBulk(pairs []string) (any, error) {
@@ -87,6 +106,9 @@ func listRows(words []string) (result any, err error) {
 		return readRows(db.At(flotilla.Version(o.number("at"))), span, o)
 	}
 	_, err = db.Transact(ctx, func(txn *flotilla.Txn) (err error) {
+		if o.has("clear") {
+			txn.Clear(spanOf(o["clear"]))
+		}
 		if o.has("put") {
 			txn.Put(o["put"], []byte("own"))
 		}
