@@ -29,6 +29,7 @@ range_sources = files(
   'disk/log_read.c',
   'disk/pool.c',
   'disk/syncer.c',
+  'disk/load.c',
   'disk/walk.c',
   'eraser/eraser.c',
   'eraser/findings.c',

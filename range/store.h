@@ -117,6 +117,7 @@ struct range_store_config {
                               * (RANGE_CATCH_UP_BYTES). Tests send fewer. */
     uint32_t apply_round_commands; /* that are applied with one write of effects; 0: the most there
                                     * may be (RANGE_APPLY_ROUND_COMMANDS). Tests apply fewer. */
+    uint32_t load_bytes_min;       /* 0: TXN_LOAD_BYTES_MIN. Tests make tables of less. */
     uint32_t gather_apply_bytes;   /* that a follower may leave for a later tick to apply */
     uint32_t log_work_min;         /* work that a range's log is always given; 0: as much as pays
                                     * (RANGE_LOG_WORK_MIN). Tests keep it shallow. */

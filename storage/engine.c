@@ -213,6 +213,11 @@ enum status storage_ingest_prepare(struct storage_ingest *ingest, const struct s
     return ingest->ops->ingest_prepare(ingest, spans, span_count);
 }
 
+void storage_ingest_expect_batch(struct storage_ingest *ingest) {
+    ASSERT(!ingest->prepared);
+    ingest->expects_batch = true;
+}
+
 void storage_ingest_set_check(struct storage_ingest *ingest, enum status (*check)(void *ctx),
                               void *ctx) {
     ingest->check = check;

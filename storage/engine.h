@@ -148,6 +148,9 @@ enum status storage_ingest_add(struct storage_ingest *ingest, enum storage_famil
  * there. Takes as long as it takes to write the additions to the disk. */
 enum status storage_ingest_prepare(struct storage_ingest *ingest, const struct storage_span *spans,
                                    size_t span_count) MUST_CHECK;
+/* Before it is prepared, for an ingest without spans: its installation will have a batch. What
+ * ties the two together is then made while it is prepared. */
+void storage_ingest_expect_batch(struct storage_ingest *ingest);
 /* For an ingest with spans: the installation calls `check` when the new content can be read, and
  * before it counts as finished. MISMATCH installs the content again, and `check` is called again.
  * Any other error fails the installation. */

@@ -47,6 +47,7 @@ struct storage_ingest {
     enum storage_family last_family; /* of the last key added; written by storage_ingest_add */
     struct buf last_key;             /* the last key added; valid when any */
     bool any;                        /* something was added */
+    bool expects_batch;
     bool prepared;                   /* nothing more may be added */
     bool committed;                  /* it was to be installed; nothing more may be done */
     enum status (*check)(void *ctx); /* storage_ingest_set_check; or NULL */

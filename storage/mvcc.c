@@ -138,15 +138,15 @@ static uint8_t *append(uint8_t *to, struct slice bytes) {
     return to + bytes.len;
 }
 
-/* A row of three parts. */
+/* A row of two parts. */
 static void put_row(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts,
-                    struct slice head, struct slice note, struct slice value) {
+                    struct slice head, struct slice value) {
     struct version_key key;
     version_key_init(&key, user_key, commit_ts);
     uint8_t stack[1024];
-    size_t len = head.len + note.len + value.len;
+    size_t len = head.len + value.len;
     uint8_t *row = len <= sizeof(stack) ? stack : memory_alloc(len);
-    (void)append(append(append(row, head), note), value);
+    (void)append(append(row, head), value);
     storage_batch_put(batch, STORAGE_DATA, version_key_slice(&key), slice_make(row, len));
     if (row != stack) memory_free(row);
     version_key_done(&key);
@@ -155,15 +155,20 @@ static void put_row(struct storage_batch *batch, struct slice user_key, uint64_t
 void mvcc_put(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts,
               struct slice value) {
     uint8_t kind = MVCC_PUT;
-    put_row(batch, user_key, commit_ts, slice_make(&kind, 1), SLICE_EMPTY, value);
+    put_row(batch, user_key, commit_ts, slice_make(&kind, 1), value);
+}
+
+void mvcc_encode_put(struct buf *out, struct slice note, struct slice value) {
+    encode_u8(out, note.len > 0 ? NOTED_PUT : MVCC_PUT);
+    if (note.len > 0) encode_bytes(out, note);
+    buf_append(out, value);
 }
 
 void mvcc_put_noted(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts,
                     struct slice note, struct slice value) {
     struct buf head = {0};
-    encode_u8(&head, NOTED_PUT);
-    encode_varint(&head, note.len);
-    put_row(batch, user_key, commit_ts, slice_from_buf(&head), note, value);
+    mvcc_encode_put(&head, note, SLICE_EMPTY);
+    put_row(batch, user_key, commit_ts, slice_from_buf(&head), value);
     buf_done(&head);
 }
 
@@ -172,7 +177,7 @@ void mvcc_put_tracked(struct storage_batch *batch, struct slice user_key, uint64
     struct buf head = {0};
     encode_u8(&head, TRACKED_PUT);
     mvcc_meta_encode(&head, meta);
-    put_row(batch, user_key, commit_ts, slice_from_buf(&head), SLICE_EMPTY, value);
+    put_row(batch, user_key, commit_ts, slice_from_buf(&head), value);
     buf_done(&head);
 }
 

@@ -60,6 +60,8 @@ enum status mvcc_decode_version_key(struct slice key, struct buf *ret_user_key,
 void mvcc_span_bounds(enum storage_family family, struct slice start, struct slice end,
                       struct buf *ret_begin, struct buf *ret_end);
 
+/* Appends the row of a put; an empty note is none. */
+void mvcc_encode_put(struct buf *out, struct slice note, struct slice value);
 void mvcc_put(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts,
               struct slice value);
 void mvcc_put_noted(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts,

@@ -21,6 +21,7 @@
 #include "txn/clear/clear.h"
 #include "txn/evaluation.h"
 #include "txn/journal/journal.h"
+#include "txn/load.h"
 #include "txn/locks/escrow.h"
 
 struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks *locks,
@@ -102,7 +103,7 @@ void txn_apply_begin(struct txn_apply *apply, struct storage_batch *batch) {
 }
 
 void txn_apply_end(struct txn_apply *apply) {
-    ASSERT(apply->batch);
+    ASSERT(apply->batch && !apply->table);
     ASSERT_CMP(apply->lock_change_count, ==, 0); /* txn_apply_flush */
     ASSERT(!apply->changed_parts);
     txn_overlay_reset(&apply->overlay);
@@ -194,7 +195,7 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
     }
     if (!span->unlocked && has_locks(apply)) txn_evaluation_meet_locks(&eval);
     if (outcome.result == TXN_LOCKED) goto out;
-    status = decide(&eval);
+    if (!txn_load_commit(&eval)) status = decide(&eval);
     if (outcome.result == TXN_LOCKED) goto out; /* by escrows that may go either way */
     if (status == STATUS_OK && idempotent && !txn_refusal_is_unrecorded(command, &outcome))
         txn_evaluation_remember(&eval, txn_marks_record_plain(command));

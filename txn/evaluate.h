@@ -18,6 +18,7 @@ struct txn_apply;
 struct txn_cache;
 struct txn_cached;
 struct txn_dead_spans;
+struct txn_load;
 struct txn_locks;
 struct txn_span;
 struct txn_walk;
@@ -113,6 +114,8 @@ struct txn_span {
      * it reads within a round. NULL: the evaluation walks to the end, however long that takes. */
     struct txn_walk **walk;
     struct storage_engine *cached;
+    struct txn_load *load;   /* load.h; NULL: none is ever ready */
+    uint32_t load_bytes_min; /* 0: no command is a load */
 };
 
 static inline bool txn_span_contains(const struct txn_span *span, struct slice key) {

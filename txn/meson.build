@@ -37,6 +37,7 @@ txn_sources = files(
   'status_probe.c',
   'sweep.c',
   'version_guards.c',
+  'load.c',
   'wants.c',
   'locks/escrow.c',
   'locks/hashed_parts.c',

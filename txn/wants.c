@@ -3,6 +3,7 @@
 #include "txn/group/members.h"
 #include "txn/journal/entry.h"
 #include "txn/journal/journal.h"
+#include "txn/load.h"
 #include "txn/locks/fence.h"
 #include "txn/participant/phases.h"
 #include "txn/safeguards.h"
@@ -89,7 +90,9 @@ static void want_keys(const struct txn_wants *wants) {
     if (command->guard_count == 0 && command->op_count == 1 && txn_op_is_blind_put(command->ops))
         return;
     const struct txn_span *span = wants->eval->span;
-    if (!txn_command_within(command, span->start, span->end)) return;
+    if (!txn_command_within(command, span->start, span->end) ||
+        txn_load_may_be_table(span, command))
+        return;
     for (uint32_t i = 0, intervals = 0; i < command->guard_count; i++) {
         const struct txn_guard *guard = &command->guards[i];
         if (guard->end.len > 0 ? !want_interval(wants, guard, intervals++)

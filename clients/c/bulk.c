@@ -55,7 +55,7 @@ static void cut_piece(struct bulk *bulk) {
     if (piece->count > 0)
         library_bounds_learn(&bounds, &bulk->db->questions, piece->rows[0].key,
                              piece->rows[piece->count - 1].key, bulk->timeout_us);
-    library_piece_cut(piece, &bounds);
+    library_piece_cut(piece, &bounds, LIBRARY_LOAD);
     library_bounds_done(&bounds);
 }
 

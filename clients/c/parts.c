@@ -9,9 +9,9 @@
 
 /* Ranges split as they fill, so their bounds are asked for anew after so many batches. */
 #define BOUNDS_LIFE_BATCHES 256U
-#define PLAN_BYTES ((LIBRARY_BATCH_ROWS + 7) / 8)
+#define PLAN_BYTES (LIBRARY_BATCH_ROWS / 8 + 1)
 _Static_assert(PLAN_BYTES <= ROUTER_ONCE_RESULT_BYTES_MAX, "a plan is a result");
-_Static_assert(LIBRARY_BATCH_ROWS <= 1000, "the number of a part fits into its suffix");
+_Static_assert(LIBRARY_BATCH_ROWS <= 9999, "the number of a part fits into its suffix");
 
 /* What a batch sends next. */
 enum step { STEP_PLAN, STEP_WHOLE, STEP_LEAD, STEP_REST, STEP_NONE };
@@ -188,8 +188,8 @@ static void add_step(struct round *round, struct sending *sending) {
     const struct txn_command *whole = sending->batch->write.command;
     switch (sending->step) {
     case STEP_PLAN:
-        sending->once = (struct router_once){.key = whole->request_id,
-                                             .result = slice_make(sending->plan, PLAN_BYTES)};
+        sending->once = (struct router_once){
+            .key = whole->request_id, .result = slice_make(sending->plan, whole->op_count / 8 + 1)};
         add_write(round, sending, &nothing, on_plan)->once = &sending->once;
         break;
     case STEP_WHOLE:

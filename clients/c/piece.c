@@ -29,6 +29,7 @@ bool library_piece_is_full(const struct library_piece *piece) {
 /* By key, and the latest row of a key first. */
 static int compare_rows(const void *left, const void *right) {
     const struct library_piece_row *a = left, *b = right;
+    if (a->head != b->head) return a->head < b->head ? -1 : 1;
     const int order = slice_compare(a->key, b->key);
     return order != 0 ? order : (a->number < b->number) - (a->number > b->number);
 }
@@ -46,20 +47,37 @@ static void drop_superseded(struct library_piece *piece) {
     piece->count = kept;
 }
 
+/* Eight bytes behind the prefix of all keys decide most comparisons, without a look at the keys. */
+static void set_heads(struct library_piece *piece) {
+    const struct slice first = piece->rows->key;
+    size_t shared = first.len;
+    for (size_t i = 1; i < piece->count; i++) {
+        const struct slice key = piece->rows[i].key;
+        size_t same = 0;
+        while (same < shared && same < key.len && key.data[same] == first.data[same])
+            same++;
+        shared = same;
+    }
+    for (struct library_piece_row *row = piece->rows; row < piece->rows + piece->count; row++)
+        for (size_t at = shared; at < shared + sizeof(row->head); at++)
+            row->head = row->head << 8 | (at < row->key.len ? row->key.data[at] : 0);
+}
+
 void library_piece_sort(struct library_piece *piece) {
     if (piece->count == 0) return;
+    set_heads(piece);
     qsort(piece->rows, piece->count, sizeof(*piece->rows), compare_rows);
     drop_superseded(piece);
 }
 
-void library_piece_cut(struct library_piece *piece, const struct library_bounds *bounds) {
+void library_piece_cut(struct library_piece *piece, const struct library_bounds *bounds,
+                       struct library_batch_size size) {
     ASSERT_CMP(piece->batch_count, ==, 0);
     for (size_t next = 0; next < piece->count;) {
         struct library_piece_batch batch = {.rows = &piece->rows[next]};
         const size_t rank = library_bounds_rank(bounds, batch.rows->key);
         size_t bytes = 0;
-        while (next < piece->count && batch.count < LIBRARY_BATCH_ROWS &&
-               bytes < LIBRARY_BATCH_BYTES &&
+        while (next < piece->count && batch.count < size.rows && bytes < size.bytes &&
                (rank == bounds->count ||
                 slice_compare(piece->rows[next].key, bounds->keys[rank]) < 0)) {
             bytes += piece->rows[next].key.len + piece->rows[next].value.len;

@@ -4,7 +4,7 @@
  * neighbouring keys in one range is a single command without locks.
  *
  * 1. No key is in two batches, so they may be written in any order, and again.
- * 2. The batches depend on the rows and the given bounds alone.
+ * 2. The batches depend on the rows, the bounds and the size alone.
  * 3. A piece must be written in full before the next begins, or an earlier value could win.
  *
  * Threads: one at a time. */
@@ -16,12 +16,19 @@
 #include "txn/command.h"
 
 /* A batch is full with either. Others' writes to the range wait while one is applied. */
-#define LIBRARY_BATCH_ROWS 1000u
-#define LIBRARY_BATCH_BYTES (1024u * 1024u)
+struct library_batch_size {
+    uint32_t rows, bytes;
+};
+#define LIBRARY_SMALL_BATCH ((struct library_batch_size){1000, 1024 * 1024})
+/* Of sorted rows, which replicas may take in as a table (txn/load.h). */
+#define LIBRARY_BATCH_ROWS 8000u
+#define LIBRARY_BATCH_BYTES (4u * 1024u * 1024u)
+#define LIBRARY_LOAD ((struct library_batch_size){LIBRARY_BATCH_ROWS, LIBRARY_BATCH_BYTES})
 
 struct library_piece_row {
     struct slice key, value;
     uint64_t number; /* its place in the input; of two rows with one key, the greater wins */
+    uint64_t head;   /* private */
 };
 
 struct library_piece_batch {
@@ -47,7 +54,8 @@ void library_piece_add(struct library_piece *piece,
 bool library_piece_is_full(const struct library_piece *piece);
 /* Once each and in this order, after the last row. No batch crosses one of the bounds. */
 void library_piece_sort(struct library_piece *piece);
-void library_piece_cut(struct library_piece *piece, const struct library_bounds *bounds);
+void library_piece_cut(struct library_piece *piece, const struct library_bounds *bounds,
+                       struct library_batch_size size);
 /* The number of rounds in which `width` batches at a time write the piece. Round r has the batches
  * r, r + rounds and so on, which lie far apart and so reach different ranges. */
 size_t library_piece_rounds(const struct library_piece *piece, size_t width);

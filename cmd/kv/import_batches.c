@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/clock.h"
 #include "cmd/kv/consent.h"
 #include "cmd/kv/import_overlap.h"
 
@@ -11,8 +12,10 @@
 #define CUT_ROWS_MIN 64U
 /* Of a batch whose keys others keep creating. */
 #define COMPARISONS_MAX 8U
+#define PIPE_WAIT_US 1000000U
 
-_Static_assert(2 * LIBRARY_BATCH_ROWS <= TXN_COMMAND_PARTS_MAX, "a batch is one write");
+/* Only the last row of a large batch can bring a guard. */
+_Static_assert(LIBRARY_BATCH_ROWS < TXN_COMMAND_PARTS_MAX, "a batch is one write");
 
 bool import_follows_an_attempt(const struct import *import) {
     return import->options->kv.request_id[0] != 0;
@@ -22,13 +25,20 @@ bool import_follows_an_attempt(const struct import *import) {
 
 static void batch_add(struct import *import, struct import_batch *batch) {
     const struct json_row *row = &import->reader.row;
-    if (batch->count == 0) batch->first_line = import->reader.first_line;
+    if (batch->count == 0) {
+        batch->first_line = import->reader.first_line;
+        batch->is_load = import->has_loads;
+        batch->due_us = clock_monotonic_us(clock_system()) + PIPE_WAIT_US;
+    }
     batch->origins[batch->count] = (struct import_origin){import->reader.first_line, row->version};
     batch->ops[batch->count++] =
         (struct txn_op){.kind = TXN_OP_PUT,
                         .key = arena_copy(&batch->arena, slice_from_buf(&row->key)),
                         .value = arena_copy(&batch->arena, slice_from_buf(&row->value))};
     batch->bytes += row->key.len + row->value.len;
+    const struct txn_op *op = &batch->ops[batch->count - 1];
+    batch->is_load = batch->is_load && import_history_ignores(op) &&
+                     (op == batch->ops || slice_compare(op[-1].key, op->key) < 0);
     batch->last_line = import->reader.next_line - 1;
     if (batch->last_line <= import->counted_line) return;
     import->counted_line = batch->last_line;
@@ -36,13 +46,14 @@ static void batch_add(struct import *import, struct import_batch *batch) {
 }
 
 bool import_batch_is_full(const struct import_batch *batch) {
-    return batch->count == LIBRARY_BATCH_ROWS || batch->bytes >= LIBRARY_BATCH_BYTES;
+    const struct library_batch_size size = batch->is_load ? LIBRARY_LOAD : LIBRARY_SMALL_BATCH;
+    return batch->count >= size.rows || batch->bytes >= size.bytes || batch->is_overdue;
 }
 
 void import_batch_clear(struct import_batch *batch) {
     arena_reset(&batch->arena);
     batch->bytes = batch->count = 0;
-    batch->is_of_piece = batch->meets_keys = batch->has_done_part = false;
+    batch->is_of_piece = batch->is_overdue = batch->meets_keys = batch->has_done_part = false;
 }
 
 static void say_failure(const struct import *import, const struct import_batch *batch,
@@ -146,8 +157,14 @@ static void complete_batch(struct import *import, struct import_batch *batch) {
     }
 }
 
-/* The inserts have other ids than the puts, so a refused run can be repeated with --overwrite. */
+/* The inserts have other ids than the puts, so a refused run can be repeated with --overwrite. No
+ * later run would end an overdue batch at the same line. */
 static void name_batch(const struct import *import, struct import_batch *batch) {
+    if (batch->is_overdue) {
+        const struct library_request_id fresh = library_request_id_new();
+        snprintf(batch->request_id, sizeof(batch->request_id), "%s", fresh.text);
+        return;
+    }
     snprintf(batch->request_id, sizeof(batch->request_id), "%s%c%" PRIu64, import->id,
              import->options->overwrite ? (batch->is_of_piece ? '+' : '-')
                                         : (batch->is_of_piece ? ':' : '.'),
@@ -232,13 +249,24 @@ static enum status add_prefix(struct import *import, struct buf *error) {
     return reader->has_row ? key_prefix_apply(&import->prefix, &reader->row, error) : STATUS_OK;
 }
 
+/* Whoever writes to a pipe may be waiting to see the rows. With a given id, though, the batches
+ * must be those of the earlier run. */
+static bool becomes_overdue(const struct import *import, struct import_batch *batch) {
+    batch->is_overdue = !import->may_reorder && !import_follows_an_attempt(import) &&
+                        import->reader.state != ROW_IN_EXPORT && batch->count > 0 &&
+                        clock_monotonic_us(clock_system()) >= batch->due_us;
+    return batch->is_overdue;
+}
+
 enum status import_take_line(struct import *import, struct import_batch *batch, struct buf *error) {
     struct row_reader *reader = &import->reader;
     bool was_undecided = reader->state == ROW_UNDECIDED;
     enum status status;
     if (kv_signalled(import->session)) return STATUS_SHUTDOWN; /* skipping never waits */
-    while ((status = row_reader_next(reader, error)) == STATUS_BUSY)
+    while ((status = row_reader_next(reader, error)) == STATUS_BUSY) {
         if (kv_interrupted(import->session)) return STATUS_SHUTDOWN;
+        if (becomes_overdue(import, batch)) return STATUS_OK;
+    }
     if (reader->lines.converter) import->progress.total_bytes = 0; /* it counts converted bytes */
     if (status == STATUS_OK && reader->state == ROW_IN_EXPORT && !import->check.passed)
         status = export_check_run(&import->check, import->session, reader, error);
@@ -248,6 +276,7 @@ enum status import_take_line(struct import *import, struct import_batch *batch, 
         import_warn_of_unused(import->options, input_of(reader));
     say_notices(import);
     if (reader->has_row) batch_add(import, batch);
+    (void)becomes_overdue(import, batch); /* the caller asks whether the batch is full */
     return STATUS_OK;
 }
 

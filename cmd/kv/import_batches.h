@@ -16,7 +16,10 @@
 struct import_batch {
     struct import *import;
     uint64_t first_line, last_line;
-    bool is_of_piece;   /* then the lines are the piece's, and it has only some of them */
+    bool is_of_piece; /* then the lines are the piece's, and it has only some of them */
+    bool is_load;     /* its rows are plain and ascend, so it may be large */
+    bool is_overdue;  /* its rows have waited for more from a pipe until `due_us` */
+    uint64_t due_us;
     bool meets_keys;    /* its write was refused because one exists */
     bool has_done_part; /* of a write that has failed */
     char request_id[TXN_REQUEST_ID_BYTES_MAX + 1];
@@ -38,6 +41,7 @@ struct import {
     const char *name; /* of the input */
     char id[IMPORT_ID_BYTES_MAX + 1];
     bool may_reorder; /* the id says so: there are pieces, and batches are written in parts */
+    bool has_loads;   /* likewise: sorted batches are large */
     struct library_parts parts;
     struct row_reader reader;
     struct export_check check;
@@ -59,8 +63,8 @@ bool import_follows_an_attempt(const struct import *import);
 /* 0 unless the input is a regular file. */
 uint64_t import_file_bytes(const struct import *import);
 
-/* OK: a line is taken, whatever it held. NOT_FOUND: the input has ended. SHUTDOWN: interrupted.
- * Else `error` says what is wrong with the reader's `first_line`. */
+/* OK: a line is taken, whatever it held, or the batch is overdue. NOT_FOUND: the input has ended.
+ * SHUTDOWN: interrupted. Else `error` says what is wrong with the reader's `first_line`. */
 enum status import_take_line(struct import *import, struct import_batch *batch,
                              struct buf *error) MUST_CHECK;
 bool import_batch_is_full(const struct import_batch *batch);

@@ -8,6 +8,7 @@
 
 #define STRETCH_BATCHES_MAX 65536U
 #define PIECES_ID_PREFIX "in_pieces_"
+#define LOADS_ID_PREFIX "in_loads_"
 _Static_assert(sizeof(PIECES_ID_PREFIX) + sizeof(struct library_request_id) - 2 <=
                    IMPORT_ID_BYTES_MAX,
                "a generated id can be given to resume");
@@ -111,8 +112,11 @@ void import_choose_id(struct import *import) {
         snprintf(import->id, sizeof(import->id), "%s", import->options->kv.request_id);
     else
         snprintf(import->id, sizeof(import->id), "%s%s",
-                 import_file_bytes(import) > 0 ? PIECES_ID_PREFIX : "", fresh.text);
-    import->may_reorder = strncmp(import->id, PIECES_ID_PREFIX, strlen(PIECES_ID_PREFIX)) == 0;
+                 import_file_bytes(import) > 0 ? LOADS_ID_PREFIX : "", fresh.text);
+    const struct slice id = slice_from_text(import->id);
+    import->has_loads = slice_has_prefix(id, SLICE_LITERAL(LOADS_ID_PREFIX));
+    import->may_reorder =
+        import->has_loads || slice_has_prefix(id, SLICE_LITERAL(PIECES_ID_PREFIX));
 }
 
 bool import_begins_piece(const struct import *import, const struct import_batch *batch) {
@@ -166,7 +170,8 @@ static void refuse_piece(struct import *import, const struct piece *piece) {
 static void write_piece(struct import *import, struct piece *piece) {
     library_piece_sort(&piece->rows);
     /* The next run must find the same batches, so they are only cut at bounds as they are sent. */
-    library_piece_cut(&piece->rows, &(struct library_bounds){0});
+    library_piece_cut(&piece->rows, &(struct library_bounds){0},
+                      import->has_loads ? LIBRARY_LOAD : LIBRARY_SMALL_BATCH);
     if (piece->rows.disputed.len > 0 && !import->options->overwrite) {
         refuse_piece(import, piece);
         return;

@@ -199,6 +199,7 @@ void range_apply_detach(struct range_replica *replica) {
     replica->apply.pins = NULL;
     txn_walk_free(replica->apply.walk);
     replica->apply.walk = NULL;
+    txn_load_done(&replica->apply.load);
 }
 
 bool range_apply_waits(const struct range_replica *replica) {

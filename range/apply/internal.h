@@ -42,8 +42,9 @@ struct range_apply_job {
 /* Of a replica. */
 struct range_replica_applying {
     struct range_replica *replica;
-    size_t bytes;              /* payload bytes of the round, for raft_apply_done */
-    uint32_t entry_commands;   /* applied ones of the entry behind state.applied */
+    size_t bytes;                      /* payload bytes of the round, for raft_apply_done */
+    uint32_t entry_commands;           /* applied ones of the entry behind state.applied */
+    struct range_disk_read *next_load; /* with `lacks_rows`: that command's table, to be made */
     bool lacks_rows;           /* the round holds it at a command whose rows are not cached */
     struct list_node in_round; /* worker->applying->round */
     struct list_node in_slot;  /* positions.c: its newest state is only there */

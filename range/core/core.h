@@ -17,6 +17,7 @@
 #include "range/limits.h"
 #include "range/store.h"
 #include "txn/evaluate.h"
+#include "txn/load.h"
 
 struct range_replica;
 
@@ -254,6 +255,7 @@ struct range_replica {
         struct storage_fetched *fetched; /* rows for its next round (disk/fetch.c); or NULL */
         struct txn_pins *pins;           /* that come with them; or NULL */
         struct txn_walk *walk; /* of its next command, unless the pool has it (disk/walk.c) */
+        struct txn_load load;  /* likewise (disk/load.c) */
         uint64_t horizon_ts;   /* of its generation (txn/last_writes.h) */
         uint32_t generation;   /* in the counter cache; 0: its next command takes a new one */
         uint64_t table_index;  /* of the last import whose table has read back (import/table.c) */

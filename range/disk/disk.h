@@ -59,6 +59,11 @@ void range_fetch_submit(struct range_replica *replica, struct range_fetch *fetch
 /* Likewise. The pool takes `replica->apply.walk`, which the replica gets back when it is over. */
 void range_walk_submit(struct range_replica *replica);
 
+/* ---- load.c ---- */
+
+/* Of a command of the entry, to be submitted likewise. Its result is `replica->apply.load`. */
+struct range_disk_read *range_load_new(const struct raft_entry *entry, struct slice command);
+
 /* ---- log_read.c ---- */
 
 /* raft_storage.at_hand of a replica's host. */

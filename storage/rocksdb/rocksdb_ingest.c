@@ -376,7 +376,8 @@ enum status storage_rocksdb_ingest_prepare(struct storage_ingest *base,
         status = add_span(ingest, &stored);
     }
     if (status == STATUS_OK) status = finish_files(ingest);
-    ingest->lone = span_count == 0 && __builtin_popcount(ingest->families) == 1;
+    ingest->lone =
+        span_count == 0 && !base->expects_batch && __builtin_popcount(ingest->families) == 1;
     if (status == STATUS_OK && (!ingest->lone || ingest->table_id))
         status = provide_for_redo(ingest);
     if (status != STATUS_OK)

@@ -14,7 +14,7 @@
 static char names[KEYS][NAME_BYTES + 1];
 static uint64_t versions[KEYS]; /* 0: deleted */
 static uint64_t now;
-static uint64_t cleared[KEYS];  /* when a clear took the key */
+static uint64_t cleared[KEYS]; /* when a clear took the key */
 static uint32_t work_max, cluster_version, page_keys;
 static bool has_ledger; /* behind the keys */
 static struct router_span_delete deletion;
@@ -104,7 +104,7 @@ static enum router_code answer_write(const struct txn_command *command) {
 static enum router_code step(void) {
     const struct router_request request = router_span_delete_next(&deletion);
     if (request.op == ROUTER_WRITE) return answer_write(request.command);
-    return request.counts ? answer_count(&request) : answer_scan(&request);
+    return request.count_only ? answer_count(&request) : answer_scan(&request);
 }
 
 /* Goes as far as the first write, or the first portion's scan. */
@@ -148,7 +148,7 @@ Test(span_delete, keeps_what_is_written_between_its_scan_and_its_write) {
 }
 
 Test(span_delete, clears_once_and_counts_what_the_clear_took) {
-    cluster_version = FEATURE_CLUSTER_VERSION;
+    cluster_version = feature_version(FEATURE_CLEARS);
     page_keys = 700;
     versions[3] = 0;
     begin(key_of(1), key_of(KEYS - 1), 0);
@@ -162,7 +162,7 @@ Test(span_delete, clears_once_and_counts_what_the_clear_took) {
 }
 
 Test(span_delete, only_counts_if_it_resumes_a_clear) {
-    cluster_version = FEATURE_CLUSTER_VERSION;
+    cluster_version = feature_version(FEATURE_CLEARS);
     begin(key_of(0), SLICE_EMPTY, 0);
     cr_assert_eq(step(), ROUTER_OK);
     const struct router_span_delete_config rest = {

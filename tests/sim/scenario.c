@@ -411,6 +411,8 @@ static void choose_pieces(struct sim *sim) {
     /* And applying it takes several rounds. No number of its own: known seeds stay what they are.
      */
     config->apply_round_commands = config->append_bytes_max % 8;
+    /* Any sorted puts may become a table. */
+    config->load_bytes_min = config->append_bytes_max > 0;
     /* Who is behind has few of them on the way then. */
     config->catch_up_bytes = config->append_bytes_max;
     /* And so little is in the log at a time that others wait outside. */

@@ -425,6 +425,7 @@ struct sim_config {
     uint32_t append_bytes_max;     /* 0: as in production */
     uint32_t catch_up_bytes;       /* 0: as in production */
     uint32_t apply_round_commands; /* 0: as in production */
+    uint32_t load_bytes_min;       /* likewise */
     struct sim_costs costs;        /* of a worker's turns; mostly none */
     bool large_groups;       /* routers admit all transfers at once, and nearly all join groups */
     uint32_t log_work_min;   /* 0: as in production */

@@ -136,6 +136,8 @@ static enum txn_result model_op(struct model_key *key, const struct txn_op *op, 
             (void)snprintf(key->value, sizeof(key->value), "%ld", op->number);
         key->exists = true;
         return TXN_DONE;
+    case TXN_OP_CLEAR:
+        break; /* the simulator has its model */
     }
     return TXN_DONE;
 }

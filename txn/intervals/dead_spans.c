@@ -210,11 +210,16 @@ void txn_dead_spans_note(struct txn_dead_spans *dead, struct slice start,
     buf_done(&end);
 }
 
+void txn_dead_spans_written_in(struct txn_dead_spans *dead, struct slice start, struct slice end) {
+    if (dead->count == 0) return;
+    cut_out(dead, start, end);
+    shrink_to(dead, TXN_DEAD_SPANS_BYTES_MAX);
+}
+
 void txn_dead_spans_written(struct txn_dead_spans *dead, struct slice key) {
     if (!containing(dead, key)) return;
     struct buf end = buf_from_slice(key);
     buf_append_byte(&end, 0);
-    cut_out(dead, key, slice_from_buf(&end));
+    txn_dead_spans_written_in(dead, key, slice_from_buf(&end));
     buf_done(&end);
-    shrink_to(dead, TXN_DEAD_SPANS_BYTES_MAX);
 }

@@ -48,5 +48,6 @@ void txn_dead_spans_add(struct txn_dead_spans *dead, const struct mvcc_dead_span
 void txn_dead_spans_note(struct txn_dead_spans *dead, struct slice start,
                          const struct mvcc_dead_run *run);
 void txn_dead_spans_written(struct txn_dead_spans *dead, struct slice key);
+void txn_dead_spans_written_in(struct txn_dead_spans *dead, struct slice start, struct slice end);
 
 #endif

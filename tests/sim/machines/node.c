@@ -182,6 +182,8 @@ void sim_node_open(struct sim_node *node) {
         .append_bytes_max = config->append_bytes_max,
         .catch_up_bytes = config->catch_up_bytes,
         .apply_round_commands = config->apply_round_commands,
+        /* One node in three makes no tables, and must end with the same rows. */
+        .load_bytes_min = node->host.number % 3 == 0 ? 0 : config->load_bytes_min,
         .log_work_min = config->log_work_min,
         .read_steps_max = config->read_steps_max,
         .effects_bytes = config->effects_bytes,

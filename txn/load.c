@@ -1,0 +1,149 @@
+#include "txn/load.h"
+
+#include "base/assert.h"
+#include "storage/clears/clears.h"
+#include "txn/evaluation.h"
+#include "txn/reserved.h"
+
+/* A few large rows are cheap in a memtable, too. */
+#define BYTES_PER_ROW_MAX 4096U
+
+bool txn_is_load(const struct txn_span *span, const struct txn_command *command) {
+    if (span->load_bytes_min == 0 ||
+        command->op_count <= span->load_bytes_min / BYTES_PER_ROW_MAX || command->guard_count > 0 ||
+        command->part || command->short_keys)
+        return false;
+    size_t bytes = 0;
+    for (const struct txn_op *op = command->ops; op < command->ops + command->op_count; op++) {
+        if ((op->kind != TXN_OP_PUT && op->kind != TXN_OP_INSERT) || op->tracked || op->is_scope ||
+            txn_key_is_reserved(op->key) ||
+            (op > command->ops && slice_compare(op[-1].key, op->key) >= 0))
+            return false;
+        bytes += op->key.len + op->value.len;
+    }
+    return bytes >= span->load_bytes_min;
+}
+
+bool txn_load_may_be_table(const struct txn_span *span, const struct txn_command *command) {
+    if (span->load && span->load->commit_ts == command->commit_ts) return span->load->table;
+    return txn_is_load(span, command);
+}
+
+/* From its first key to just behind its last. */
+static struct buf end_of(const struct txn_command *command) {
+    struct buf end = buf_from_slice(command->ops[command->op_count - 1].key);
+    buf_append_byte(&end, 0);
+    return end;
+}
+
+/* As txn_evaluation_stage_record, for a key without a version. */
+static bool has_note(const struct txn_command *command) {
+    return txn_is_idempotent(command) && txn_command_inserts(command);
+}
+
+/* ---- the table ---- */
+
+/* EXISTS: the span has a version or a clear. */
+static enum status require_empty(struct storage_engine *engine, const struct txn_command *command) {
+    struct buf behind = end_of(command);
+    struct buf begin = {0};
+    struct buf end = {0};
+    mvcc_span_bounds(STORAGE_DATA, command->ops->key, slice_from_buf(&behind), &begin, &end);
+    struct storage_iterator *rows = storage_iterator_new(
+        engine, NULL, STORAGE_DATA, slice_from_buf(&begin), slice_from_buf(&end));
+    storage_iterator_seek_first(rows);
+    enum status status =
+        storage_iterator_valid(rows) ? STATUS_EXISTS : storage_iterator_status(rows);
+    if (status == STATUS_OK &&
+        storage_has_clears(engine, command->ops->key, slice_from_buf(&behind), MVCC_TS_MAX))
+        status = STATUS_EXISTS;
+    storage_iterator_free(rows);
+    buf_done(&behind);
+    buf_done(&begin);
+    buf_done(&end);
+    return status;
+}
+
+static void encode_note(struct buf *out, struct slice encoded, const struct txn_command *command) {
+    struct txn_outcome outcome = {.result = TXN_DONE, .commit_ts = command->commit_ts};
+    const struct txn_evaluation eval = {
+        .command = command, .outcome = &outcome, .fingerprint = txn_command_fingerprint(encoded)};
+    const struct txn_request_record record = txn_evaluation_record(&eval);
+    txn_request_record_encode_note(out, command->request_id, &record);
+}
+
+static enum status add_rows(struct storage_ingest *table, struct slice encoded,
+                            const struct txn_command *command) {
+    const uint32_t anchor = txn_command_anchor_op(command);
+    struct buf note = {0};
+    struct buf key = {0};
+    struct buf row = {0};
+    enum status status = STATUS_OK;
+    if (has_note(command)) encode_note(&note, encoded, command);
+    for (uint32_t i = 0; i < command->op_count && status == STATUS_OK; i++) {
+        buf_clear(&key);
+        buf_clear(&row);
+        mvcc_encode_version_key(&key, command->ops[i].key, command->commit_ts);
+        mvcc_encode_put(&row, i == anchor ? slice_from_buf(&note) : SLICE_EMPTY,
+                        command->ops[i].value);
+        status =
+            storage_ingest_add(table, STORAGE_DATA, slice_from_buf(&key), slice_from_buf(&row));
+    }
+    buf_done(&note);
+    buf_done(&key);
+    buf_done(&row);
+    return status;
+}
+
+/* While compactions are behind, more tables would only wait for them. */
+enum status txn_load_prepare(struct storage_engine *engine, struct slice encoded,
+                             struct txn_load *ret_load) {
+    struct arena arena = {0};
+    struct txn_command command;
+    ASSERT(txn_command_decode(encoded, &arena, &command) == STATUS_OK);
+    struct storage_ingest *table = NULL;
+    enum status status =
+        storage_backlog_percent(engine) > 0 ? STATUS_BUSY : require_empty(engine, &command);
+    if (status == STATUS_OK) status = storage_ingest_new(engine, &table);
+    if (status == STATUS_OK) status = add_rows(table, encoded, &command);
+    if (status == STATUS_OK) {
+        storage_ingest_expect_batch(table);
+        status = storage_ingest_prepare(table, NULL, 0);
+    }
+    *ret_load = (struct txn_load){.commit_ts = command.commit_ts, .table = table};
+    arena_done(&arena);
+    return status == STATUS_EXISTS || status == STATUS_BUSY ? STATUS_OK : status;
+}
+
+void txn_load_done(struct txn_load *load) {
+    storage_ingest_free(load->table);
+    *load = (struct txn_load){0};
+}
+
+/* ---- its round ---- */
+
+bool txn_load_commit(struct txn_evaluation *eval) {
+    const struct txn_command *command = eval->command;
+    struct txn_apply *apply = eval->apply;
+    struct txn_load *load = eval->span->load;
+    if (!load || !load->table || command->op_count > apply->steps_max) return false;
+    ASSERT(load->commit_ts == command->commit_ts && !apply->table);
+    apply->table = load->table;
+    load->table = NULL;
+    eval->outcome->commit_ts = command->commit_ts;
+    eval->record_staged = has_note(command);
+    struct buf end = end_of(command);
+    txn_dead_spans_written_in(&apply->overlay.dead, command->ops->key, slice_from_buf(&end));
+    txn_apply_outdate(apply, command->ops->key, slice_from_buf(&end), command->commit_ts);
+    buf_done(&end);
+    return true;
+}
+
+enum status txn_apply_write(struct txn_apply *apply, struct storage_engine *engine,
+                            enum storage_durability durability) {
+    if (!apply->table) return storage_write(engine, apply->batch, durability);
+    const enum status status = storage_ingest_install(apply->table, apply->batch);
+    storage_ingest_free(apply->table);
+    apply->table = NULL;
+    return status;
+}
