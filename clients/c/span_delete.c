@@ -17,7 +17,16 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
     if (taken.code != ROUTER_OK) buf_assign(step->why, taken.text);
 }
 
-enum router_code library_delete_span(struct library_client *client,
+static void count(struct library_question_caller *caller, const struct router_request *request,
+                  uint64_t timeout_us, struct step *step) {
+    const struct kv_question question = {
+        .kind = KV_QUESTION_COUNT, .start = request->start, .end = request->end, .at = request->at};
+    const enum router_code code = library_ask(caller, &question, timeout_us);
+    on_answer(step, &(struct router_reply){
+                        .code = code, .count = caller->answer.rows, .text = caller->answer.text});
+}
+
+enum router_code library_delete_span(struct library_question_caller *caller,
                                      struct router_span_delete_config config, uint64_t timeout_us,
                                      struct buf *why, struct router_span_delete *ret_deletion) {
     struct step step = {.deletion = ret_deletion, .why = why};
@@ -29,10 +38,12 @@ enum router_code library_delete_span(struct library_client *client,
         const struct router_request request = router_span_delete_next(ret_deletion);
         const struct library_write write = {
             .command = request.command, .timeout_us = timeout_us, .done = on_answer, .ctx = &step};
-        if (request.op == ROUTER_SCAN)
-            library_read(client, &request, timeout_us, on_answer, &step);
+        if (request.count_only)
+            count(caller, &request, timeout_us, &step);
+        else if (request.op == ROUTER_SCAN)
+            library_read(caller->client, &request, timeout_us, on_answer, &step);
         else
-            library_write(client, &write);
+            library_write(caller->client, &write);
     }
     return step.code;
 }
@@ -61,7 +72,7 @@ enum flotilla_code flotilla_delete_span(struct flotilla *db,
                                                      .as_of = own.as_of,
                                                      .has_consent = own.may_damage_ledgers != 0};
     enum router_code code = library_delete_span(
-        db->client, config, library_timeout_us(own.timeout_ms), &why, &deletion);
+        &db->questions, config, library_timeout_us(own.timeout_ms), &why, &deletion);
     if (library_report_text(db, library_code(code), slice_from_buf(&why)) != FLOTILLA_OK)
         db->reports.last.key =
             library_copy_terminated(library_report_arena(db), slice_from_buf(&deletion.start));

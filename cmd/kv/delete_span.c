@@ -64,15 +64,18 @@ static int delete_span(struct kv_session *session, const struct delete_span_opti
                                                      .has_consent = options->kv.may_damage_ledgers};
     struct router_span_delete deletion;
     struct buf why = {0};
-    enum router_code code = library_delete_span(kv_library(session), config,
-                                                options->kv.timeout_ms * 1000, &why, &deletion);
+    struct library_question_caller caller = {kv_library(session), kv_loop(session),
+                                             options->kv.router};
+    enum router_code code =
+        library_delete_span(&caller, config, options->kv.timeout_ms * 1000, &why, &deletion);
+    library_question_caller_done(&caller);
     bool began = deletion.portions > 0 || code == ROUTER_UNKNOWN;
     if (code != ROUTER_OK && library_client_interrupted(kv_library(session)))
         buf_assign(&why, SLICE_LITERAL("interrupted"));
     print_result(session, &deletion);
     if (code != ROUTER_OK && deletion.cleared_at > 0)
-        common_complain_text(COMMAND, "the keys are deleted, but only %" PRIu64 " were counted: %s",
-                             deletion.deleted, buf_text(&why));
+        common_complain_text(COMMAND, "the keys are deleted, but could not be counted: %s",
+                             buf_text(&why));
     else if (code != ROUTER_OK && began)
         common_complain_text(COMMAND,
                              "stopped after at least %" PRIu64 " keys: %s. To finish, run the same "

@@ -380,6 +380,7 @@ static const struct claim *find_obstacle(const struct range_replica *replica,
     if (txn_command_holds_interval(command)) return NULL;
     if (command->short_lived && txn_command_passes_fences(command)) return NULL;
     for (uint32_t i = 0; i < command->op_count; i++) {
+        if (command->ops[i].kind == TXN_OP_CLEAR) continue;
         const struct txn_wait_queue *queue =
             txn_wait_find(&replica->lock_waits->claims, command->ops[i].key);
         if (queue && excludes_writes(holder_of(queue)) && !has_claim(queue, command))

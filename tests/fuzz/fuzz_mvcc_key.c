@@ -1,6 +1,7 @@
 /* Any bytes offered as a version key: decoding stays inside them, and what it accepts is exactly
  * what encoding produces, so that no two stored keys mean the same version. */
 #include "base/assert.h"
+#include "storage/clears/clears.h"
 #include "storage/mvcc.h"
 #include "tests/memory_engine/memory_engine.h"
 #include "txn/participant/open_records.h"
@@ -41,6 +42,16 @@ static void read_as_row_meta(struct slice input) {
     buf_done(&encoded);
 }
 
+/* Its first byte says where the key ends. */
+static void read_as_clear(struct slice input) {
+    struct decoder in = decoder_make(input);
+    const struct slice key = decode_fixed(&in, decode_u8(&in));
+    struct storage_clear clear;
+    if (!in.failed && storage_clear_decode(key, decode_fixed(&in, decoder_left(&in)), &clear))
+        ASSERT(clear.ts == 0 || (clear.as_of < clear.ts && slice_has_prefix(key, clear.begin) &&
+                                 slice_compare(clear.begin, clear.end) < 0));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -65,5 +76,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     scan_as_record(input, STORAGE_META);
     scan_as_record(input, STORAGE_LOCK);
     read_as_row_meta(input);
+    read_as_clear(input);
     return 0;
 }

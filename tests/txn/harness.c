@@ -1,6 +1,7 @@
 #include "tests/txn/harness.h"
 
 #include "txn/intervals/walk.h"
+#include "txn/load.h"
 
 #include <stdio.h>
 
@@ -141,7 +142,7 @@ struct txn_outcome range_run_command(struct range_under_test *range, struct txn_
 void range_end_round(struct range_under_test *range) {
     if (!range->in_round) return;
     txn_apply_flush(range->apply);
-    cr_assert_eq(storage_write(range->engine, range->batch, STORAGE_BUFFERED), STATUS_OK);
+    cr_assert_eq(txn_apply_write(range->apply, range->engine, STORAGE_BUFFERED), STATUS_OK);
     storage_batch_clear(range->batch);
     txn_apply_end(range->apply);
     range->in_round = false;
