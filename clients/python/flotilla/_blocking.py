@@ -418,9 +418,14 @@ class Client:
     def put_bulk(self, rows: Pairs, *, timeout: float | None = None) -> int:
         """As AsyncClient.put_bulk, so it is NOT atomic. It reads the rows on the calling thread."""
         bulk, pairs = self._twin._bulk_put(timeout), pairs_of(rows)
-        while not bulk.has_ended:
-            bulk.gather(pairs)
-            run(bulk.write_piece())
+        loop = background().loop
+        try:
+            call_in(loop, bulk.start_timer)
+            while not bulk.has_ended:
+                bulk.gather(pairs)
+                run(bulk.write_piece())
+        finally:
+            call_in(loop, bulk.stop_timer)
         return bulk.written
 
     def transact(self, function: Callable[[Transaction], T], *, request_id: Data | None = None,

@@ -1,10 +1,13 @@
 """The bulk put. It gathers a bounded piece of the rows, sorts it, and writes it in batches.
 
 A batch ends at the bound of its range, if that is known, so it needs no locks. No key is in two
-batches of a piece, and a piece is written before the next begins, so the last value wins."""
+batches of a piece, and a piece is written before the next begins, so the last value wins.
+A piece that does not fill in time is written as it is, so a slow source's rows are not held up."""
 
 import asyncio
 import bisect
+import math
+import time
 from collections.abc import (AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable, Iterator,
                              Mapping)
 from typing import Any
@@ -14,7 +17,8 @@ from ._values import Data, to_bytes
 from .v1 import kv_pb2 as kv
 
 PIECE_ROWS, PIECE_BYTES = 100_000, 64 << 20
-BATCH_ROWS, BATCH_BYTES = 1000, 1 << 20
+PIECE_WAIT_S = 1.0
+BATCH_ROWS, BATCH_BYTES = 8000, 4 << 20  # enough for a server to take a batch in as a table
 WRITES_AT_ONCE = 8
 KEY_BYTES_MAX, VALUE_BYTES_MAX = 4096, 1 << 20
 
@@ -52,22 +56,39 @@ def batches_of(values: dict[bytes, bytes], bounds: list[bytes]) -> list[list[byt
 
 
 class BulkPut:
-    """Call `gather` and `write_piece` in turns, until `has_ended`. The blocking client gathers on
-    the calling thread, since the rows may come from its other calls."""
+    """Call `gather` and `write_piece` in turns, until `has_ended`. Between `start_timer` and
+    `stop_timer`, a task also writes the rows that become due while `gather` waits for the source.
+
+    The blocking client gathers on the calling thread, since the rows may come from its other calls.
+    All else runs on the loop. The two threads need no lock: gathering only appends to `_rows`,
+    writing only removes from the front, and each counter has one writer."""
 
     def __init__(self, write: Callable[..., Awaitable[object]],
                  bounds: Callable[[bytes, bytes], Awaitable[list[bytes]]]) -> None:
         self.written = 0
         self.has_ended = False
         self._write, self._bounds = write, bounds
-        self._values: dict[bytes, bytes] = {}
-        self._count = self._bytes = 0  # of the piece, with superseded rows
+        self._rows: list[tuple[bytes, bytes]] = []  # of the piece, with superseded ones
+        self._gathered_bytes = self._removed_bytes = 0  # of all pieces so far
+        # This stays in the past while the timer writes, so that gathering stops at the next row.
+        self._due_s = time.monotonic() + PIECE_WAIT_S
+        self._writing = asyncio.Lock()
+        self._timer: asyncio.Task[None] | None = None
         self._bad_row: Exception | None = None
+        self._failure: Exception | None = None  # of a piece; no later piece is written
+
+    def start_timer(self) -> None:
+        self._timer = asyncio.create_task(self._write_when_due())
+
+    def stop_timer(self) -> None:
+        if self._timer:
+            self._timer.cancel()
 
     def gather(self, rows: Iterator[Pair]) -> None:
         try:
             for row in rows:
-                if self._fills_piece(row):
+                self._add(row)
+                if self._is_ready():
                     return
         except Exception as error:  # raised once the rows before it are written
             self._bad_row = error
@@ -76,22 +97,53 @@ class BulkPut:
     async def gather_async(self, rows: AsyncIterable[Pair]) -> None:
         try:
             async for row in rows:
-                if self._fills_piece(row):
+                self._add(row)
+                if self._is_ready():
                     return
         except Exception as error:  # likewise
             self._bad_row = error
         self.has_ended = True
 
-    def _fills_piece(self, row: Pair) -> bool:
-        key, value = to_pair(row)
-        self._values[key] = value
-        self._count += 1
-        self._bytes += len(key) + len(value)
-        return self._count == PIECE_ROWS or self._bytes >= PIECE_BYTES
-
     async def write_piece(self) -> None:
-        bounds = await self._bounds(min(self._values, default=b""), max(self._values, default=b""))
-        batches = batches_of(self._values, bounds)
+        await self._write_if_ready()
+        if self._failure is not None:
+            raise self._failure
+        if self._bad_row is not None:
+            raise Incomplete(f"the first {self.written} rows are written, but the next is at "
+                             f"fault: {self._bad_row}", self.written) from self._bad_row
+
+    def _add(self, row: Pair) -> None:
+        key, value = pair = to_pair(row)
+        self._rows.append(pair)
+        self._gathered_bytes += len(key) + len(value)
+
+    def _is_ready(self) -> bool:
+        return (len(self._rows) >= PIECE_ROWS or time.monotonic() >= self._due_s
+                or self._gathered_bytes - self._removed_bytes >= PIECE_BYTES)
+
+    async def _write_when_due(self) -> None:
+        while self._failure is None:
+            await asyncio.sleep(self._due_s - time.monotonic())
+            await self._write_if_ready()
+
+    async def _write_if_ready(self) -> None:
+        async with self._writing:
+            if self._failure is not None or not (self.has_ended or self._is_ready()):
+                return
+            rows = self._rows.copy()
+            del self._rows[:len(rows)]
+            self._removed_bytes += sum(len(key) + len(value) for key, value in rows)
+            try:
+                if rows:
+                    await self._write_values(dict(rows))
+            except Exception as error:  # the timer has no caller, so `write_piece` raises it
+                self._failure = error
+                return
+            self.written += len(rows)
+            self._due_s = time.monotonic() + PIECE_WAIT_S
+
+    async def _write_values(self, values: dict[bytes, bytes]) -> None:
+        batches = batches_of(values, await self._bounds(min(values), max(values)))
         failures: list[Error] = []
 
         async def write_stripe(stripe: list[list[bytes]]) -> None:
@@ -99,13 +151,12 @@ class BulkPut:
                 if failures:
                     return
                 try:
-                    await self._write(*(kv.Operation(key=key, put=self._values[key])
-                                        for key in keys))
+                    await self._write(*(kv.Operation(key=key, put=values[key]) for key in keys))
                 except Error as error:
                     failures.append(error)
 
         # The stripes lie far apart, so they reach different ranges.
-        length = len(batches) // WRITES_AT_ONCE + 1
+        length = math.ceil(len(batches) / WRITES_AT_ONCE)
         await asyncio.gather(*(write_stripe(batches[first:first + length])
                                for first in range(0, len(batches), length)))
         if failures:
@@ -113,20 +164,19 @@ class BulkPut:
             raise Incomplete(f"the first {self.written} rows are written, and perhaps later ones; "
                              f"put the rest again. A batch has failed: {cause}",
                              self.written) from cause
-        self.written += self._count
-        self._values, self._count, self._bytes = {}, 0, 0
-        if self._bad_row is not None:
-            raise Incomplete(f"the first {self.written} rows are written, but the next is at "
-                             f"fault: {self._bad_row}", self.written) from self._bad_row
 
 
 async def put_all(bulk: BulkPut, rows: Pairs | AsyncIterable[Pair]) -> int:
     source: AsyncIterator[Pair] | Iterator[Pair]
     source = aiter(rows) if isinstance(rows, AsyncIterable) else pairs_of(rows)
-    while not bulk.has_ended:
-        if isinstance(source, AsyncIterator):
-            await bulk.gather_async(source)
-        else:
-            bulk.gather(source)
-        await bulk.write_piece()
+    bulk.start_timer()
+    try:
+        while not bulk.has_ended:
+            if isinstance(source, AsyncIterator):
+                await bulk.gather_async(source)
+            else:
+                bulk.gather(source)
+            await bulk.write_piece()
+    finally:
+        bulk.stop_timer()
     return bulk.written

@@ -280,8 +280,9 @@ class AsyncClient:
                        timeout: float | None = None) -> int:
         """Sets many keys from pairs of key and value, or from a mapping, and returns the number of
         rows. It is NOT atomic: it sorts a bounded piece at a time, and writes several batches at
-        once. A repeated key gets its last value. `timeout` applies to each batch. Raises
-        Incomplete, which says how many rows are written."""
+        once. A repeated key gets its last value. The rows of a slow source are written after about
+        a second. `timeout` applies to each batch. Raises Incomplete, which says how many rows are
+        written."""
         return await bulk.put_all(self._bulk_put(timeout), rows)
 
     def _bulk_put(self, timeout: float | None) -> bulk.BulkPut:

@@ -2,19 +2,21 @@
 """Loading shuffled rows, by `flotilla import` and by Python's bulk put."""
 
 import asyncio
+import collections
 import os
 import pathlib
 import random
 import re
 import subprocess
 import sys
+import time
 import unittest
 import unittest.mock
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
 import cluster
-from cluster import Cluster
+from cluster import Cluster, wait_until
 
 sys.path.insert(0, os.path.join(cluster.ROOT, "clients/python"))
 import flotilla  # noqa: E402
@@ -149,6 +151,60 @@ class Loading(unittest.TestCase):
 
         self.assertEqual(asyncio.run(load()), (25, 25))
         self.assertEqual(self.stored("async/"), dict(first + second))
+
+    def test_a_bulk_put_writes_batches_that_can_become_tables(self) -> None:
+        self.enterContext(unittest.mock.patch("flotilla._bulk.PIECE_WAIT_S", 600))
+        for prefix, size, batches in ("rows/", 1, [8000, 500]), ("size/", 8192, [512, 88]):
+            self.db.put_bulk((key, bytes(size)) for key, _ in shuffled(prefix, sum(batches)))
+            versions = collections.Counter(row.version for row in self.db.scan(prefix))
+            self.assertEqual(list(versions.values()), batches)
+
+    def test_rows_are_written_while_the_source_waits(self) -> None:
+        def source() -> Iterator[tuple[str, str]]:
+            for value in "12":
+                yield "waits/", value
+                wait_until("the row is written",
+                           lambda: self.stored("waits/") == {"waits/": value}, 30)
+            yield "waits/", "3"
+
+        self.assertEqual(self.db.put_bulk(source()), 3)
+        self.assertEqual(self.stored("waits/"), {"waits/": "3"})
+
+    def test_asyncio_writes_the_rows_of_slow_sources(self) -> None:
+        deadline = time.monotonic() + 30
+
+        async def waiting(db: flotilla.AsyncClient) -> AsyncIterator[tuple[str, str]]:
+            yield "slow/waiting", ""
+            while not await db.get("slow/waiting"):
+                self.assertLess(time.monotonic(), deadline)
+                await asyncio.sleep(0.02)
+
+        def blocking() -> Iterator[tuple[str, str]]:
+            while not self.db.get("slow/blocking"):
+                self.assertLess(time.monotonic(), deadline)
+                yield "slow/blocking", ""
+                time.sleep(0.02)
+
+        async def load() -> None:
+            async with flotilla.AsyncClient(self.c.router_address, timeout=60) as db:
+                self.assertEqual(await db.put_bulk(waiting(db)), 1)
+                await db.put_bulk(blocking())
+                self.assertEqual(len(self.stored("slow/")), 2)
+
+        asyncio.run(load())
+
+    def test_a_failed_batch_stops_a_slow_source(self) -> None:
+        def source() -> Iterator[tuple[str, str]]:
+            yield LEDGER_KEY, ""
+            for _ in range(100):
+                time.sleep(0.3)
+                yield "stopped/", ""
+
+        rows = source()
+        with self.assertRaises(flotilla.Incomplete) as caught:
+            self.db.put_bulk(rows)
+        self.assertIsInstance(caught.exception.__cause__, flotilla.Invalid)
+        self.assertEqual((caught.exception.written, next(rows)), (0, ("stopped/", "")))
 
 
 if __name__ == "__main__":
