@@ -7,13 +7,15 @@ import (
 	"sort"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 const (
 	bulkPieceRows     = 400_000
 	bulkPieceBytes    = 64 << 20
-	bulkBatchRows     = 1000
-	bulkBatchBytes    = 1 << 20
+	bulkPieceWait     = time.Second // from its first row until a piece is written, full or not
+	bulkBatchRows     = 8000        // enough for a server to take a batch in as a table
+	bulkBatchBytes    = 4 << 20
 	bulkWritesAtOnce  = 8
 	bulkKeyBytesMax   = 4096
 	bulkValueBytesMax = 1 << 20
@@ -22,7 +24,7 @@ const (
 // An IncompleteError means that PutBulk has stopped. It matches ErrUnknown, whatever its cause.
 type IncompleteError struct {
 	Written int   // the rows at the start that are written; later ones may be too
-	Cause   error // of a batch, or of the row behind those
+	Cause   error // of a batch, of the context, or of the row behind those
 	isOfRow bool
 }
 
@@ -46,6 +48,10 @@ func (e *IncompleteError) Is(target error) bool {
 // value. The rows are an iter.Seq2, such as maps.All(values), and each value is copied. Nil
 // stands for no rows.
 //
+// A row is written about a second after it was yielded, even if the iterator then blocks. Once the
+// context has ended, yield returns false. The iterator runs on the calling goroutine and never
+// outlives the call, so an iterator that may block for long must watch the context too.
+//
 // Every error is an IncompleteError, and comes with the number of rows at the start that are
 // written. If a row is malformed or too large, it is the first behind those.
 func (c *Client) PutBulk(ctx context.Context,
@@ -53,40 +59,104 @@ func (c *Client) PutBulk(ctx context.Context,
 	if rows == nil {
 		return 0, nil
 	}
-	var piece bulkPiece
-	var badRow, failed error
-	flush := func() {
-		if failed = c.writeBatches(ctx, c.batchesOf(ctx, &piece)); failed == nil {
-			written += piece.rows
-		}
-		piece = bulkPiece{}
+	put := bulkPut{client: c, ctx: ctx, piece: &bulkPiece{}}
+	defer put.abandon() // if the iterator panics, the timer must not write behind the call
+	rows(put.take)
+	return put.finish()
+}
+
+// A bulkPut is the state of one PutBulk. The iterator fills its piece, and a timer writes a piece
+// that does not fill in time.
+type bulkPut struct {
+	client *Client
+	ctx    context.Context
+
+	mutex          sync.Mutex // guards the rest; the iterator waits here during a flush
+	piece          *bulkPiece
+	written        int
+	badRow, failed error
+}
+
+// take is the iterator's yield.
+func (b *bulkPut) take(key string, value []byte) bool {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	if b.failed == nil {
+		b.failed = b.ctx.Err()
 	}
-	rows(func(key string, value []byte) bool {
-		if badRow == nil && failed == nil {
-			badRow = piece.add(key, value)
-		}
-		if piece.rows == bulkPieceRows || piece.bytes >= bulkPieceBytes {
-			flush()
-		}
-		return badRow == nil && failed == nil
-	})
-	if failed == nil {
-		flush()
+	if b.failed != nil || b.badRow != nil {
+		return false
 	}
-	if failed != nil {
-		return written, &IncompleteError{Written: written, Cause: failed}
+	piece := b.piece
+	if b.badRow = piece.add(key, value); b.badRow != nil {
+		return false
 	}
-	if badRow != nil {
-		return written, &IncompleteError{Written: written, Cause: badRow, isOfRow: true}
+	if piece.rows == 1 {
+		piece.timer = time.AfterFunc(bulkPieceWait, func() { b.flushDue(piece) })
 	}
-	return written, nil
+	if piece.rows == bulkPieceRows || piece.bytes >= bulkPieceBytes {
+		b.flush()
+	}
+	return b.failed == nil
+}
+
+func (b *bulkPut) finish() (written int, _ error) {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	if b.failed == nil {
+		b.failed = b.ctx.Err() // an iterator that watches the context may have left rows out
+	}
+	b.flush()
+	if b.failed != nil {
+		return b.written, &IncompleteError{Written: b.written, Cause: b.failed}
+	}
+	if b.badRow != nil {
+		return b.written, &IncompleteError{Written: b.written, Cause: b.badRow, isOfRow: true}
+	}
+	return b.written, nil
+}
+
+func (b *bulkPut) abandon() {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	b.removePiece()
+}
+
+func (b *bulkPut) flushDue(piece *bulkPiece) {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	if b.piece == piece { // otherwise it was removed while the timer waited for the mutex
+		b.flush()
+	}
+}
+
+// flush writes the piece, unless the call has failed. The caller holds the mutex.
+func (b *bulkPut) flush() {
+	piece := b.removePiece()
+	if b.failed != nil {
+		return
+	}
+	if b.failed = b.client.writeBatches(b.ctx, b.client.batchesOf(b.ctx, piece)); b.failed == nil {
+		b.written += piece.rows
+	}
+}
+
+// removePiece returns the piece, and begins an empty one. The caller holds the mutex.
+func (b *bulkPut) removePiece() *bulkPiece {
+	piece := b.piece
+	b.piece = &bulkPiece{}
+	if piece.timer != nil {
+		piece.timer.Stop()
+	}
+	return piece
 }
 
 // A bulkPiece is written before the next begins, and no key is in two of its batches. So the last
 // value wins, in whatever order the batches arrive.
 type bulkPiece struct {
 	values      map[string][]byte
-	rows, bytes int // with those that are superseded
+	rows, bytes int         // with those that are superseded
+	timer       *time.Timer // runs from the first row on
 }
 
 func (p *bulkPiece) add(key string, value []byte) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"example.org/flotilla"
 )
@@ -46,4 +47,50 @@ func TestABulkPutSaysWhatIsWritten(t *testing.T) {
 	written, err = db.PutBulk(cancelled, cycling("bulk-late/", 3, 3, "bulk-late/end"))
 	fails(t, err, flotilla.ErrUnknown, context.Canceled)
 	equal(t, written, 0)
+}
+
+func TestABulkPutWritesBatchesThatCanBecomeTables(t *testing.T) {
+	must(db.PutBulk(ctx, func(yield func(string, []byte) bool) {
+		for i := 1000; i < 3500; i++ {
+			yield(fmt.Sprint("bulk-table/", i), make([]byte, 1000))
+		}
+	}))
+	first, last := must(db.Get(ctx, "bulk-table/1000")), must(db.Get(ctx, "bulk-table/3499"))
+	equal(t, first.Version, last.Version)
+}
+
+// awaitValue returns when the key has the value, or fails the test.
+func awaitValue(t *testing.T, key, value string) {
+	for began := time.Now(); valueOf(key) != value; time.Sleep(20 * time.Millisecond) {
+		if time.Since(began) > 30*time.Second {
+			t.Fatalf("%s does not become %s", key, value)
+		}
+	}
+}
+
+func TestABulkPutWritesRowsWhileItsSourceWaits(t *testing.T) {
+	t.Parallel()
+	written := must(db.PutBulk(ctx, func(yield func(string, []byte) bool) {
+		for _, value := range []string{"1", "2"} {
+			yield("bulk-waits", []byte(value))
+			awaitValue(t, "bulk-waits", value)
+		}
+		yield("bulk-waits", []byte("3"))
+	}))
+	equal(t, []any{written, valueOf("bulk-waits")}, "[3 3]")
+}
+
+func TestABulkPutEndsWithItsContext(t *testing.T) {
+	ending, cancel := context.WithCancel(ctx)
+	written, err := db.PutBulk(ending, func(yield func(string, []byte) bool) {
+		equal(t, yield("bulk-ends/1", nil), true)
+		cancel()
+		equal(t, yield("bulk-ends/2", nil), false)
+	})
+	fails(t, err, flotilla.ErrUnknown, context.Canceled)
+	equal(t, written, 0)
+
+	// A source that gives up with the context has not delivered all of its rows.
+	_, err = db.PutBulk(ending, func(func(string, []byte) bool) { <-ending.Done() })
+	fails(t, err, flotilla.ErrUnknown, context.Canceled)
 }
