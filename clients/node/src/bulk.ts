@@ -2,14 +2,16 @@
 //
 // A batch ends at the bound of its range, if that is known, so it needs no locks. No key is in two
 // batches of a piece, and a piece is written before the next begins, so the last value wins.
+// A piece that does not fill in time is written as it is, so a slow source's rows are not held up.
 import { Incomplete, Invalid, Unknown } from "./errors";
 import { toBytes, type Data } from "./values";
 import type { OperationStep } from "./writes";
 
 const PIECE_ROWS = 100_000;
 const PIECE_BYTES = 64 << 20;
-const BATCH_ROWS = 1000;
-const BATCH_BYTES = 1 << 20;
+const PIECE_WAIT_MS = 1000; // from its first row on
+const BATCH_ROWS = 8000; // enough for a server to take a batch in as a table
+const BATCH_BYTES = 4 << 20;
 const WRITES_AT_ONCE = 8;
 const KEY_BYTES_MAX = 4096;
 const VALUE_BYTES_MAX = 1 << 20;
@@ -69,23 +71,6 @@ class Piece {
   }
 }
 
-/** After a row that is at fault, it yields the rows before that, and then throws. */
-async function* piecesOf(rows: Pairs): AsyncGenerator<Piece> {
-  let piece = new Piece();
-  try {
-    for await (const row of rows) {
-      piece.add(row);
-      if (!piece.isFull) continue;
-      yield piece;
-      piece = new Piece();
-    }
-  } catch (error) {
-    yield piece;
-    throw error;
-  }
-  yield piece;
-}
-
 /** Writes stripes that lie far apart, and so reach different ranges. */
 async function writeAll(write: Write, batches: OperationStep[][]): Promise<void> {
   const failures: unknown[] = [];
@@ -101,23 +86,76 @@ async function writeAll(write: Write, batches: OperationStep[][]): Promise<void>
   throw worst;
 }
 
+/** Writes pieces one after the other, each when it is full or due. */
+class Writer {
+  written = 0;
+  /** Of a piece. No later piece is written. */
+  failure?: { cause: unknown };
+  /** Settles when all flushed pieces are done with, and never rejects. The source waits for it. */
+  writing?: Promise<void>;
+  private piece = new Piece();
+  private dueMs = 0;
+  private timer?: NodeJS.Timeout;
+
+  constructor(private readonly write: Write, private readonly bounds: Bounds) {}
+
+  add(row: Pair): void {
+    this.piece.add(row);
+    if (this.piece.rows === 1) {
+      this.dueMs = performance.now() + PIECE_WAIT_MS;
+      this.timer = setTimeout(() => this.flush(), PIECE_WAIT_MS);
+    }
+    // A source that never returns to the event loop keeps the timer from firing.
+    if (this.piece.isFull || performance.now() >= this.dueMs) this.flush();
+  }
+
+  flush(): void {
+    clearTimeout(this.timer);
+    const writing = this.writeAfter(this.writing, this.piece).then(() => {
+      if (this.writing === writing) this.writing = undefined;
+    });
+    this.writing = writing;
+    this.piece = new Piece();
+  }
+
+  private async writeAfter(earlier: Promise<void> | undefined, piece: Piece): Promise<void> {
+    await earlier;
+    if (this.failure) return;
+    try {
+      await writeAll(this.write, await piece.batches(this.bounds));
+      this.written += piece.rows;
+    } catch (cause) {
+      this.failure = { cause };
+    }
+  }
+}
+
+function incomplete(written: number, state: string, cause: unknown): Incomplete {
+  const text = `the first ${written} rows are written, ${state}: ${String(cause)}`;
+  return Object.assign(new Incomplete(text, written), { cause });
+}
+
 export async function putBulk(write: Write, bounds: Bounds, rows: Pairs): Promise<number> {
   if (!(Symbol.iterator in Object(rows) || Symbol.asyncIterator in Object(rows))) {
     throw new TypeError("expected an iterable of [key, value], such as Object.entries(values)");
   }
-  let written = 0;
-  let state = "but the next is at fault";
+  const writer = new Writer(write, bounds);
+  let badRow: { cause: unknown } | undefined;
   try {
-    for await (const piece of piecesOf(rows)) {
-      await writeAll(write, await piece.batches(bounds)).catch((error: unknown) => {
-        state = "and perhaps later ones; put the rest again";
-        throw error;
-      });
-      written += piece.rows;
+    for await (const row of rows) {
+      writer.add(row);
+      if (writer.writing) await writer.writing;
+      if (writer.failure) break;
     }
   } catch (cause) {
-    const text = `the first ${written} rows are written, ${state}: ${String(cause)}`;
-    throw Object.assign(new Incomplete(text, written), { cause });
+    badRow = { cause }; // thrown once the rows before it are written
   }
+  writer.flush();
+  await writer.writing;
+  const { written, failure } = writer;
+  if (failure) {
+    throw incomplete(written, "and perhaps later ones; put the rest again", failure.cause);
+  }
+  if (badRow) throw incomplete(written, "but the next is at fault", badRow.cause);
   return written;
 }

@@ -334,8 +334,9 @@ export class Client {
 
   /**
    * Sets many keys, and returns the number of rows. It is NOT atomic: it sorts a bounded piece at a
-   * time, and writes several batches at once. A repeated key gets its last value. `timeoutMs`
-   * applies to each batch. Throws Incomplete, which says how many rows are written.
+   * time, and writes several batches at once. A repeated key gets its last value. The rows of a
+   * slow source are written after about a second. `timeoutMs` applies to each batch. Throws
+   * Incomplete, which says how many rows are written.
    */
   async putBulk(rows: Pairs, options: CallOptions = {}): Promise<number> {
     checkOptions(options, ...CALL_OPTIONS);

@@ -52,6 +52,39 @@ withClient("a bulk put says what is written", async (db, key) => {
   }
 });
 
+withClient("a bulk put writes batches that can become tables", async (db, key) => {
+  await db.putBulk(range(2500).map((i) => [key + i, Buffer.alloc(1000)]));
+  assert.equal(new Set((await db.scan(key).toArray()).map((row) => row.version)).size, 1);
+});
+
+withClient("a bulk put writes rows while its source waits", async (db, key) => {
+  const deadline = Date.now() + 30_000;
+  async function* source() {
+    for (const value of "12") {
+      yield [key, value];
+      while ((await db.get(key))?.text !== value) {
+        assert.ok(Date.now() < deadline, "the row is not written");
+        await sleep(20);
+      }
+    }
+    yield [key, "3"];
+  }
+  assert.equal(await db.putBulk(source()), 3);
+  assert.equal((await db.get(key)).text, "3");
+});
+
+withClient("a bulk put's failed batch stops a source that blocks the event loop", async (db) => {
+  const deadline = Date.now() + 30_000;
+  function* source() {
+    while (Date.now() < deadline) {
+      yield ["@ledger:raw/bulk", ""];
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+    }
+  }
+  await assert.rejects(db.putBulk(source()), { name: "Incomplete", written: 0 });
+  assert.ok(Date.now() < deadline);
+});
+
 withClient("a refusal names its reason and key", async (db, key) => {
   const other = put(`${key}other`, "");
   const { version } = await db.put(key, "7");
