@@ -148,12 +148,13 @@ enum status storage_ingest_add(struct storage_ingest *ingest, enum storage_famil
  * there. Takes as long as it takes to write the additions to the disk. */
 enum status storage_ingest_prepare(struct storage_ingest *ingest, const struct storage_span *spans,
                                    size_t span_count) MUST_CHECK;
-/* Before it is prepared, for an ingest without spans: its installation will have a batch. What
- * ties the two together is then made while it is prepared. */
+/* Before it is prepared, for rows of STORAGE_DATA without spans: the installation will have a
+ * batch. Preparing then makes what ties the two together, and leaves the table in the page cache.
+ */
 void storage_ingest_expect_batch(struct storage_ingest *ingest);
-/* For an ingest with spans: the installation calls `check` when the new content can be read, and
- * before it counts as finished. MISMATCH installs the content again, and `check` is called again.
- * Any other error fails the installation. */
+/* For an ingest with spans or a batch: the installation calls `check` when the new content can be
+ * read, and before it counts as finished. MISMATCH installs the content again, and `check` is
+ * called again. Any other error fails the installation. */
 void storage_ingest_set_check(struct storage_ingest *ingest, enum status (*check)(void *ctx),
                               void *ctx);
 /* Clears the spans, installs what was added, writes `batch` (left as it was); durable on return.

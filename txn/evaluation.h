@@ -14,9 +14,9 @@ struct txn_apply {
     /* Of all ranges of the worker; NULL: there are none. Evaluation asks it through
      * locks/span_locks.h and changes it through locks/lock_rows.h, which keep to the span. */
     struct txn_locks *all_locks;
-    struct storage_batch *batch;  /* of the round; NULL between rounds */
-    struct storage_ingest *table; /* that goes with it (load.h); or NULL */
-    uint64_t steps_max;           /* of one command */
+    struct storage_batch *batch; /* of the round; NULL between rounds */
+    struct txn_table *table;     /* that goes with it (load.h); or NULL */
+    uint64_t steps_max;          /* of one command */
     uint64_t round_steps;
     uint32_t round_locks;
     bool is_outdated; /* txn_apply_is_outdated */

@@ -1,6 +1,8 @@
 #include "txn/load.h"
 
 #include "base/assert.h"
+#include "base/codec.h"
+#include "base/memory.h"
 #include "storage/clears/clears.h"
 #include "txn/evaluation.h"
 #include "txn/reserved.h"
@@ -43,24 +45,47 @@ static bool has_note(const struct txn_command *command) {
 
 /* ---- the table ---- */
 
-/* EXISTS: the span has a version or a clear. */
-static enum status require_empty(struct storage_engine *engine, const struct txn_command *command) {
-    struct buf behind = end_of(command);
-    struct buf begin = {0};
-    struct buf end = {0};
-    mvcc_span_bounds(STORAGE_DATA, command->ops->key, slice_from_buf(&behind), &begin, &end);
-    struct storage_iterator *rows = storage_iterator_new(
-        engine, NULL, STORAGE_DATA, slice_from_buf(&begin), slice_from_buf(&end));
-    storage_iterator_seek_first(rows);
-    enum status status =
-        storage_iterator_valid(rows) ? STATUS_EXISTS : storage_iterator_status(rows);
-    if (status == STATUS_OK &&
-        storage_has_clears(engine, command->ops->key, slice_from_buf(&behind), MVCC_TS_MAX))
-        status = STATUS_EXISTS;
+static uint64_t hash_row(uint64_t hash, struct slice key, struct slice row) {
+    return checksum64_seeded(row, checksum64_seeded(key, hash));
+}
+
+enum status txn_table_read_back(const struct txn_table *table, struct storage_engine *engine) {
+    const struct storage_span span = {STORAGE_DATA, slice_from_buf(&table->begin),
+                                      slice_from_buf(&table->end)};
+    struct storage_iterator *rows = storage_iterator_new_uncached(engine, &span);
+    uint64_t hash = 0;
+    for (storage_iterator_seek_first(rows); storage_iterator_valid(rows);
+         storage_iterator_next(rows))
+        hash = hash_row(hash, storage_iterator_key(rows), storage_iterator_value(rows));
+    const enum status status = storage_iterator_status(rows);
     storage_iterator_free(rows);
+    return status == STATUS_OK && hash != table->hash ? STATUS_MISMATCH : status;
+}
+
+void txn_table_free(struct txn_table *table) {
+    if (!table) return;
+    storage_ingest_free(table->ingest);
+    buf_done(&table->begin);
+    buf_done(&table->end);
+    memory_free(table);
+}
+
+/* Sets the table's span. EXISTS: that has a version or a clear. */
+static enum status find_room(struct storage_engine *engine, const struct txn_command *command,
+                             struct txn_table *table) {
+    struct buf behind = end_of(command);
+    mvcc_span_bounds(STORAGE_DATA, command->ops->key, slice_from_buf(&behind), &table->begin,
+                     &table->end);
+    const bool has_clears =
+        storage_has_clears(engine, command->ops->key, slice_from_buf(&behind), MVCC_TS_MAX);
     buf_done(&behind);
-    buf_done(&begin);
-    buf_done(&end);
+    if (has_clears) return STATUS_EXISTS;
+    struct storage_iterator *rows = storage_iterator_new(
+        engine, NULL, STORAGE_DATA, slice_from_buf(&table->begin), slice_from_buf(&table->end));
+    storage_iterator_seek_first(rows);
+    const enum status status =
+        storage_iterator_valid(rows) ? STATUS_EXISTS : storage_iterator_status(rows);
+    storage_iterator_free(rows);
     return status;
 }
 
@@ -72,7 +97,7 @@ static void encode_note(struct buf *out, struct slice encoded, const struct txn_
     txn_request_record_encode_note(out, command->request_id, &record);
 }
 
-static enum status add_rows(struct storage_ingest *table, struct slice encoded,
+static enum status add_rows(struct txn_table *table, struct slice encoded,
                             const struct txn_command *command) {
     const uint32_t anchor = txn_command_anchor_op(command);
     struct buf note = {0};
@@ -86,8 +111,9 @@ static enum status add_rows(struct storage_ingest *table, struct slice encoded,
         mvcc_encode_version_key(&key, command->ops[i].key, command->commit_ts);
         mvcc_encode_put(&row, i == anchor ? slice_from_buf(&note) : SLICE_EMPTY,
                         command->ops[i].value);
-        status =
-            storage_ingest_add(table, STORAGE_DATA, slice_from_buf(&key), slice_from_buf(&row));
+        table->hash = hash_row(table->hash, slice_from_buf(&key), slice_from_buf(&row));
+        status = storage_ingest_add(table->ingest, STORAGE_DATA, slice_from_buf(&key),
+                                    slice_from_buf(&row));
     }
     buf_done(&note);
     buf_done(&key);
@@ -101,22 +127,23 @@ enum status txn_load_prepare(struct storage_engine *engine, struct slice encoded
     struct arena arena = {0};
     struct txn_command command;
     ASSERT(txn_command_decode(encoded, &arena, &command) == STATUS_OK);
-    struct storage_ingest *table = NULL;
+    struct txn_table *table = MEMORY_NEW(struct txn_table);
     enum status status =
-        storage_backlog_percent(engine) > 0 ? STATUS_BUSY : require_empty(engine, &command);
-    if (status == STATUS_OK) status = storage_ingest_new(engine, &table);
+        storage_backlog_percent(engine) > 0 ? STATUS_BUSY : find_room(engine, &command, table);
+    if (status == STATUS_OK) status = storage_ingest_new(engine, &table->ingest);
     if (status == STATUS_OK) status = add_rows(table, encoded, &command);
     if (status == STATUS_OK) {
-        storage_ingest_expect_batch(table);
-        status = storage_ingest_prepare(table, NULL, 0);
+        storage_ingest_expect_batch(table->ingest);
+        status = storage_ingest_prepare(table->ingest, NULL, 0);
     }
-    *ret_load = (struct txn_load){.commit_ts = command.commit_ts, .table = table};
+    *ret_load = (struct txn_load){command.commit_ts, status == STATUS_OK ? table : NULL};
+    if (status != STATUS_OK) txn_table_free(table);
     arena_done(&arena);
     return status == STATUS_EXISTS || status == STATUS_BUSY ? STATUS_OK : status;
 }
 
 void txn_load_done(struct txn_load *load) {
-    storage_ingest_free(load->table);
+    txn_table_free(load->table);
     *load = (struct txn_load){0};
 }
 
@@ -139,11 +166,8 @@ bool txn_load_commit(struct txn_evaluation *eval) {
     return true;
 }
 
-enum status txn_apply_write(struct txn_apply *apply, struct storage_engine *engine,
-                            enum storage_durability durability) {
-    if (!apply->table) return storage_write(engine, apply->batch, durability);
-    const enum status status = storage_ingest_install(apply->table, apply->batch);
-    storage_ingest_free(apply->table);
+struct txn_table *txn_apply_take_table(struct txn_apply *apply) {
+    struct txn_table *table = apply->table;
     apply->table = NULL;
-    return status;
+    return table;
 }

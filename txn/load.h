@@ -14,10 +14,16 @@ struct txn_evaluation;
 /* Smaller tables cost more in syncs and files than they save. */
 #define TXN_LOAD_BYTES_MIN (768U * 1024U)
 
+struct txn_table {
+    struct storage_ingest *ingest; /* prepared */
+    struct buf begin, end;         /* in `data` */
+    uint64_t hash;                 /* of its rows */
+};
+
 /* What is ready for the next command of a range. */
 struct txn_load {
-    uint64_t commit_ts;           /* of that command; 0: nothing is */
-    struct storage_ingest *table; /* NULL: the command is evaluated like any other */
+    uint64_t commit_ts;      /* of that command; 0: nothing is */
+    struct txn_table *table; /* NULL: the command is evaluated like any other */
 };
 
 bool txn_is_load(const struct txn_span *span, const struct txn_command *command);
@@ -32,8 +38,11 @@ void txn_load_done(struct txn_load *load);
 
 /* In place of the operations. False: the command has no table. */
 bool txn_load_commit(struct txn_evaluation *eval);
-/* Writes the batch of the round, and the table that it may have. */
-enum status txn_apply_write(struct txn_apply *apply, struct storage_engine *engine,
-                            enum storage_durability durability) MUST_CHECK;
+/* The table that must be installed with the batch of the round, or NULL. The caller frees it. */
+struct txn_table *txn_apply_take_table(struct txn_apply *apply);
+/* Once it is installed. MISMATCH: the engine has other rows in its span. */
+enum status txn_table_read_back(const struct txn_table *table,
+                                struct storage_engine *engine) MUST_CHECK;
+void txn_table_free(struct txn_table *table); /* NULL is fine */
 
 #endif

@@ -63,6 +63,9 @@ void range_walk_submit(struct range_replica *replica);
 
 /* Of a command of the entry, to be submitted likewise. Its result is `replica->apply.load`. */
 struct range_disk_read *range_load_new(const struct raft_entry *entry, struct slice command);
+/* On the worker, together with the batch of its round. */
+enum status range_load_install_take(struct range_worker *worker,
+                                    struct txn_table *table) MUST_CHECK;
 
 /* ---- log_read.c ---- */
 

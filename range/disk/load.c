@@ -1,5 +1,5 @@
-/* The table of a load (txn/load.h), made beside its worker. The replica applies nothing meanwhile.
- */
+/* The table of a load (txn/load.h). It is made beside its worker, while the replica applies
+ * nothing. The worker installs it, and reads it back like any other table. */
 #include "range/disk/disk.h"
 
 #include "base/memory.h"
@@ -41,4 +41,28 @@ struct range_disk_read *range_load_new(const struct raft_entry *entry, struct sl
                                .payload = payload_ref(entry->payload),
                                .command = command};
     return &read->base;
+}
+
+struct installation {
+    const struct range_store *store;
+    const struct txn_table *table;
+    uint32_t mismatches;
+};
+
+static enum status read_back(void *ctx) {
+    struct installation *installation = ctx;
+    const enum status status =
+        txn_table_read_back(installation->table, installation->store->engine);
+    if (status != STATUS_MISMATCH ||
+        range_installation_differs(installation->store, 0, &installation->mismatches))
+        return status;
+    return STATUS_CORRUPTION;
+}
+
+enum status range_load_install_take(struct range_worker *worker, struct txn_table *table) {
+    struct installation installation = {.store = worker->store, .table = table};
+    storage_ingest_set_check(table->ingest, read_back, &installation);
+    const enum status status = storage_ingest_install(table->ingest, worker->apply.batch);
+    txn_table_free(table);
+    return status;
 }

@@ -219,6 +219,20 @@ static bool take_events(struct router_watch *watch, const struct range_watch_ans
 
 static void ask(struct watch_piece *piece);
 
+/* A transaction that is too large to hold is fetched piece by piece, as fast as it is told. */
+static bool is_fetched_in_order(const struct router_watch *watch) {
+    return watch_is_amid_large(watch) && !watch->events->part;
+}
+
+static bool is_out_of_turn(const struct watch_piece *piece) {
+    const struct router_watch *watch = piece->watch;
+    if (!is_fetched_in_order(watch)) return false;
+    LIST_FOR_EACH (link, &watch->pieces)
+        if (watch_piece_of(link)->position.after < watch->horizon)
+            return watch_piece_of(link) != piece;
+    return true;
+}
+
 /* A question keeps its place at the node even if its watch ends. Watches often end soon after their
  * start or an event, so only a piece that has been idle asks for a long wait. One that is amid a
  * scan is not idle: it takes part in no round, so only its deadline reveals a silent node. */
@@ -247,6 +261,7 @@ static void on_answer(struct watch_piece *piece, const struct router_reply *repl
         watch_wake_at(watch, watch->router->now_us + ROUTER_WATCH_PROGRESS_US);
         return;
     }
+    if (is_out_of_turn(piece)) return; /* it was asked before, and will be again */
     if (take_events(watch, answer))
         go_to(piece, &answer->position);
     else
@@ -371,23 +386,11 @@ static void cut_by_cache(struct watch_piece *piece) {
         cut(piece, slice_from_buf(&route->descriptor.end));
 }
 
-static const struct watch_piece *first_unfinished(const struct router_watch *watch) {
-    LIST_FOR_EACH (link, &watch->pieces)
-        if (watch_piece_of(link)->position.after < watch->horizon) return watch_piece_of(link);
-    return NULL;
-}
-
-/* A transaction that is too large to hold is fetched piece by piece, as fast as it is told. */
-static bool must_wait(const struct watch_piece *piece) {
-    const struct router_watch *watch = piece->watch;
-    if (!watch_is_amid_large(watch) || watch->events->part) return false;
-    return watch->backlog.waiting.count > 0 || piece != first_unfinished(watch);
-}
-
 static void ask(struct watch_piece *piece) {
     const struct router_watch *watch = piece->watch;
     const struct router *router = watch->router;
-    if (watch->held || watch->over || piece->position.after >= watch->horizon || must_wait(piece))
+    if (watch->held || watch->over || piece->position.after >= watch->horizon) return;
+    if (is_out_of_turn(piece) || (is_fetched_in_order(watch) && watch->backlog.waiting.count > 0))
         return;
     cut_by_cache(piece);
     struct range_watch_question question = {.position = piece->position,

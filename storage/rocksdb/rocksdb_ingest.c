@@ -357,6 +357,22 @@ static enum status provide_for_redo(const struct storage_rocksdb_ingest *ingest)
     return status;
 }
 
+/* RocksDB's writer has dropped the file from the page cache, and its installer will read it. */
+static enum status warm_file(const struct storage_rocksdb_ingest *ingest) {
+    struct buf path = {0};
+    const char *staged = file_path(&path, ingest->engine, ingest->id, STORAGE_DATA);
+    char *buffer = memory_alloc(PIECE_BYTES);
+    const int fd = open(staged, O_RDONLY | O_CLOEXEC);
+    ssize_t got = fd < 0 ? -1 : 1;
+    while (got > 0)
+        got = read(fd, buffer, PIECE_BYTES);
+    const enum status status = got < 0 ? system_error(ingest->engine, "read", staged) : STATUS_OK;
+    if (fd >= 0) (void)close(fd); /* only read */
+    memory_free(buffer);
+    buf_done(&path);
+    return status;
+}
+
 static void judge_compression(const struct storage_rocksdb_ingest *ingest) {
     if (ingest->plain || !ingest->writers[STORAGE_DATA] || ingest->bytes < PIECE_BYTES) return;
     uint64_t file_bytes = 0;
@@ -380,6 +396,7 @@ enum status storage_rocksdb_ingest_prepare(struct storage_ingest *base,
         span_count == 0 && !base->expects_batch && __builtin_popcount(ingest->families) == 1;
     if (status == STATUS_OK && (!ingest->lone || ingest->table_id))
         status = provide_for_redo(ingest);
+    if (status == STATUS_OK && base->expects_batch) status = warm_file(ingest);
     if (status != STATUS_OK)
         return storage_rocksdb_stop_writes(ingest->engine, status, "a bulk installation failed");
     if (span_count == 0) judge_compression(ingest);

@@ -132,7 +132,10 @@ enum status memory_ingest_install(struct storage_ingest *base, struct storage_ba
         place(ingest);
         memory_apply(engine, memory_batch_of(batch));
         status = memory_sync(engine);
+        const uint32_t cold_per_mille = engine->cache.cold_per_mille;
+        if (base->expects_batch) engine->cache.cold_per_mille = 0; /* it is in the page cache */
         if (status == STATUS_OK && base->check) status = place_until_accepted(ingest);
+        engine->cache.cold_per_mille = cold_per_mille;
         if (status != STATUS_OK) engine->write_failure = status;
         /* The real engine does this when it is opened again. */
         if (status != STATUS_OK && ingest->spoilt) place(ingest);

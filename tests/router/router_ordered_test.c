@@ -30,12 +30,6 @@ static bool on_committed(void *ctx, const struct range_event *events, uint32_t c
     return true;
 }
 
-static bool on_part(void *ctx, const struct range_event *events, uint32_t count) {
-    for (uint32_t i = 0; i < count; i++)
-        buf_printf(&owner.told, "%c%lu ", events[i].key.data[0], events[i].version);
-    return true;
-}
-
 static size_t on_holds(void *ctx, size_t bytes) {
     owner.held_bytes = bytes;
     return owner.room_bytes;
@@ -70,7 +64,6 @@ static void pass(uint64_t us) {
 }
 
 static const struct router_watch_events events = {.committed = on_committed,
-                                                  .part = on_part,
                                                   .holds = on_holds,
                                                   .progress = on_progress,
                                                   .over = on_over,
@@ -223,7 +216,7 @@ Test(router_ordered, what_has_no_room_is_fetched_again) {
     expect_told("b12 c12 b13 h13 <13> ");
 }
 
-Test(router_ordered, a_transaction_beyond_all_bounds_is_told_in_parts) {
+Test(router_ordered, a_transaction_beyond_all_bounds_is_told_in_parts_by_key) {
     begin("k");
     owner.room_bytes = 2500;
     router_watch_set_transaction_bytes_max(owner.watch, 2500);
@@ -232,8 +225,9 @@ Test(router_ordered, a_transaction_beyond_all_bounds_is_told_in_parts) {
     answer(left, "b5c5d5", 19, 1000);
     expect_told("");
     answer(TAKE(1), "b5c5d5", 15, 1000);
+    expect_told("b15 c15 <0> ");
     answer(TAKE(1), "h5", 15, 1000);
-    expect_told("b15 c15 d15 h15 <15> ");
+    expect_told("d15 <0> h15 <15> ");
     cr_assert(!owner.over && owner.held_bytes == 0);
 }
 

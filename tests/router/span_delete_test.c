@@ -170,7 +170,8 @@ Test(span_delete, only_counts_if_it_resumes_a_clear) {
     router_span_delete_done(&deletion);
     router_span_delete_init(&deletion, &rest);
     finish();
-    cr_assert(deletion.portions == 0 && deletion.deleted == KEYS - 100);
+    cr_assert_eq(deletion.portions, 0);
+    cr_assert_eq(deletion.deleted, KEYS - 100);
 }
 
 Test(span_delete, is_resumed_without_taking_later_writes) {

@@ -271,7 +271,7 @@ Test(txn_outcome, reads_back_what_it_writes) {
         in = decoder_make(slice_make(bytes.data, len));
         cr_assert_eq(txn_outcome_decode(&in, &arena, &again), STATUS_CORRUPTION);
     }
-    bytes.data[0] = TXN_RESULT_LAST + 1;
+    bytes.data[0] = TXN_REFUSED_PROTECTED + 1;
     in = decoder_make(slice_from_buf(&bytes));
     cr_assert_eq(txn_outcome_decode(&in, &arena, &again), STATUS_CORRUPTION);
     buf_done(&bytes);

@@ -289,7 +289,7 @@ Test(txn_formats, locks_need_a_kind_and_their_keys) {
     cr_assert(lock.delta == 1 && lock.minimum == -2 && lock.maximum == 3);
     locks[0].key = locks[1].anchor = locks[2].part = SLICE_EMPTY;
     locks[3].kind = 0;
-    locks[4].kind++;
+    locks[4].kind = TXN_LOCK_CLEAR + 1;
     for (size_t i = 0; i < COUNT(locks); i++) {
         buf_clear(&bytes);
         buf_clear(&other);
@@ -305,14 +305,14 @@ Test(txn_formats, damaged_records_are_refused) {
     struct slice found;
     txn_request_record_encode(&bytes, &(struct txn_request_record){0});
     expect_whole_only(read_record);
-    bytes.data[17] = TXN_RESULT_LAST + 1;
+    bytes.data[17] = TXN_REFUSED_PROTECTED + 1;
     cr_assert_eq(read_record(slice_from_buf(&bytes)), STATUS_CORRUPTION);
     bytes.data[0] = 4;
     cr_assert_eq(read_record(slice_from_buf(&bytes)), STATUS_UNSUPPORTED);
     buf_clear(&bytes);
     txn_prewritten_encode(&bytes, &(struct txn_command){.part = &part}, &outcome);
     expect_whole_only(read_prewritten);
-    bytes.data[4] = TXN_RESULT_LAST + 1;
+    bytes.data[4] = TXN_REFUSED_PROTECTED + 1;
     cr_assert_eq(read_prewritten(slice_from_buf(&bytes)), STATUS_CORRUPTION);
     cr_assert_eq(txn_request_record_in_note(text("\3id"), text("id"), &found), STATUS_CORRUPTION);
     cr_assert_eq(txn_request_record_from_note(text("k"), text("\3id"), &bytes, &other),

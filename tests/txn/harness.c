@@ -142,7 +142,12 @@ struct txn_outcome range_run_command(struct range_under_test *range, struct txn_
 void range_end_round(struct range_under_test *range) {
     if (!range->in_round) return;
     txn_apply_flush(range->apply);
-    cr_assert_eq(txn_apply_write(range->apply, range->engine, STORAGE_BUFFERED), STATUS_OK);
+    struct txn_table *table = txn_apply_take_table(range->apply);
+    cr_assert_eq(table ? storage_ingest_install(table->ingest, range->batch)
+                       : storage_write(range->engine, range->batch, STORAGE_BUFFERED),
+                 STATUS_OK);
+    if (table) cr_assert_eq(txn_table_read_back(table, range->engine), STATUS_OK);
+    txn_table_free(table);
     storage_batch_clear(range->batch);
     txn_apply_end(range->apply);
     range->in_round = false;

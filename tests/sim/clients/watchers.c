@@ -45,7 +45,7 @@ struct sim_watcher {
     bool over;
     bool ordered;
     struct buf part_key; /* the last one of a transaction that goes on; empty: none does */
-    size_t room_bytes; /* for its backlog, as a router's memory budget gives it; 0: no end */
+    size_t room_bytes;   /* for its backlog, as a router's memory budget gives it; 0: no end */
     bool was_hurt;
     uint64_t events, events_counted;
 };
@@ -132,6 +132,7 @@ static void forget(struct sim_watcher *watcher) {
 /* The first progress of a watch from now says when that was. */
 static void on_progress(void *ctx, uint64_t version) {
     struct sim_watcher *watcher = ctx;
+    buf_clear(&watcher->part_key);
     if (version < watcher->progress)
         sim_broken(watcher->sim, "progress of a watch is final",
                    "it falls from %" PRIu64 " to %" PRIu64, watcher->progress, version);
@@ -168,8 +169,10 @@ static bool on_committed(void *ctx, const struct range_event *events, uint32_t c
                        (const char *)event->key.data, event->version, (int)before->key.len,
                        (const char *)before->key.data, before->version);
     }
-    if (watcher->part_key.len > 0 && slice_compare(events->key, slice_from_buf(&watcher->part_key)) <= 0)
-        sim_broken(watcher->sim, "an ordered watch tells by version and key", "a part of %" PRIu64 " goes back", events->version);
+    if (watcher->part_key.len > 0 &&
+        slice_compare(events->key, slice_from_buf(&watcher->part_key)) <= 0)
+        sim_broken(watcher->sim, "an ordered watch tells by version and key",
+                   "a part of %" PRIu64 " goes back", events->version);
     if (progress < events[count - 1].version && !(progress == 0 && has_parts(watcher)))
         sim_broken(watcher->sim, "an ordered watch tells transactions whole",
                    "a batch ends within the one of version %" PRIu64, events[count - 1].version);
@@ -229,7 +232,8 @@ void sim_watcher_start(struct sim_router *router) {
     watcher->watch = router_watch_new(router->router, &interval, 1, after, true, &events, watcher);
     router_watch_narrow(watcher->watch, SLICE_EMPTY);
     if (watcher->ordered) router_watch_set_ordered(watcher->watch, 0);
-    if (watcher->ordered && has_parts(watcher)) router_watch_set_transaction_bytes_max(watcher->watch, 1);
+    if (watcher->ordered && has_parts(watcher))
+        router_watch_set_transaction_bytes_max(watcher->watch, 1);
     buf_clear(&watcher->part_key);
     for (const struct bytesmap_node *node = bytesmap_next(&watcher->keys, NULL); node;
          node = bytesmap_next(&watcher->keys, node)) {
