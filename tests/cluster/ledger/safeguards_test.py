@@ -94,7 +94,7 @@ class Safeguards(unittest.TestCase):
         self.assertIn("safeguards", self.ask_etcd("put", key=BALANCE, value="1"))
         self.assertIsNone(self.value("whole"))
 
-    def test_spans_are_refused_before_their_first_portion(self) -> None:
+    def test_spans_are_refused_whole(self) -> None:
         self.db.write(*(put(f"0/{number}", "") for number in range(1001)))
         self.refused(self.db.delete_span, everything=True)
         self.assertIn("nothing was deleted", command(self.servers, "delete-span", "0", "g", code=2))

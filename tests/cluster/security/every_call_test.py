@@ -182,6 +182,10 @@ def overwrite(key: bytes) -> Fields:
                            {"key": key, "add": {"delta": 1, "journal": True}}]}
 
 
+def clearing(key: bytes) -> Fields:
+    return write(key, clear={"end": span(key)["end"]})
+
+
 def confirming(key: bytes) -> Fields:
     return {"hold_ends": [{"id": hold(key)}]}
 
@@ -208,7 +212,8 @@ CALLS = [
     for_all_users(of_flotilla("HoldSnapshot", nothing)),
     of_flotilla("Put", by_key, "put"),
     of_flotilla("Delete", by_key, "delete"),
-    of_flotilla("DeleteSpan", span, "delete"),
+    of_flotilla("DeleteSpan", span, "clear"),
+    of_flotilla("Write", clearing, "clear"),
     of_flotilla("Write", overwrite, "put", "max"),
     of_flotilla("Write", confirming, "put"),
     of_flotilla("Write", releasing, "add", "delete"),
@@ -238,6 +243,7 @@ CALLS = [
     piped("put", by_key, "put"),
     piped("delete", by_key, "delete"),
     piped("write", overwrite, "put", "max"),
+    piped("write", clearing, "clear"),
     piped("write", releasing, "add", "delete"),
     piped("reserve_hold", reservation, "add", "put", "delete"),
     piped("confirm_hold", lambda key: {"id": hold(key)}, "put"),
@@ -246,6 +252,7 @@ CALLS = [
     step("batch_get", by_keys),
     step("scan", span, "export"),
     step("write", lambda key: write(key, put=b"1"), "put"),
+    step("write", clearing, "clear"),
     step("write", confirming, "put"),
     of_etcd(KV + "Range", "Range", by_key),
     of_etcd(KV + "Put", "Put", by_key, "put"),

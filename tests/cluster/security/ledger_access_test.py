@@ -203,7 +203,7 @@ class Audit(unittest.TestCase):
         self.assertEqual(exported[0], 0, exported)
         root.DeleteSpan(kv.DeleteSpanRequest(start=b"a/audited/2", end=b"a/audited/3"), timeout=30)
         expected = [("user:root", "add", "a/audited/2"), ("user:clerk", "export", "a/"),
-                    ("user:root", "export", "a/audited/1"), ("user:root", "delete", "a/audited/2")]
+                    ("user:root", "export", "a/audited/1"), ("user:root", "clear", "a/audited/2")]
         wait_until("all is written", lambda: expected[-1] in audited("router"))
         earlier = ("a/audited/0", "z/released")
         self.assertEqual([r for r in audited("router") if r[2] not in earlier], expected)
