@@ -186,6 +186,13 @@ class FullDisk(unittest.TestCase):
         self.grow()
         self.put_until_served(b"all", b"2")
 
+    def test_a_clear_is_done_when_all_disks_are_nearly_full(self):
+        self.start(3, SMALL_BUFFERS)
+        keys, _ = self.write_until_refused()
+        clear = kv.WriteRequest(operations=[kv.Operation(key=b"a", clear=kv.Clear(end=b"z"))])
+        wait_until("the clear is done", lambda: tries(lambda: self.stub.Write(clear, timeout=5)))
+        self.assertEqual({self.get(key) for key in keys}, {b""})
+
 
 if __name__ == "__main__":
     cluster.need_binary()
