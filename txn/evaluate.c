@@ -143,8 +143,8 @@ static enum status decide(struct txn_evaluation *eval) {
         struct txn_lock *clears = NULL;
         const uint32_t clear_count = txn_clear_locks(eval, (struct txn_lock){0}, &clears);
         txn_journal_commit(apply, outcome->commit_ts);
-        for (uint32_t i = 0; i < clear_count; i++)
-            txn_clear_commit(eval, &clears[i], outcome->commit_ts);
+        for (uint32_t i = 0; i < clear_count && status == STATUS_OK; i++)
+            status = txn_clear_commit(eval, &clears[i], outcome->commit_ts);
     } else {
         txn_evaluation_drop(eval);
     }

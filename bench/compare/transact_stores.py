@@ -39,7 +39,7 @@ class Table:
     value_bytes: int = 0  # 0: it has shops
     versions: int = 1  # of each row, once it is filled
     has_small_cache: bool = False
-    is_bulk: bool = False  # only the works "import" and "delete" fill and empty it
+    is_bulk: bool = False  # only the work "import" fills it, and "delete" or "clear" empties it
 
     def of_round(self, number: int) -> "Table":
         """Bulk work gets a new table in each round, so that it meets no deleted rows."""
@@ -52,7 +52,7 @@ class Table:
 @dataclasses.dataclass(frozen=True)
 class Load:
     table: Table
-    work: str  # of clients/transact/, or "import" or "delete"
+    work: str  # of clients/transact/, or "import", "delete" or "clear"
     callers: int
     in_python: bool = False
     warm_up_s: float = 0
@@ -120,6 +120,9 @@ class FlotillaServers(systems.FlotillaWithSlowSyncs):
     def delete_all(self, table: Table) -> None:
         self._command("delete-span", "--prefix", f"{table.name}/")
 
+    def clear(self, table: Table) -> None:
+        self._command("write", "--clear-prefix", f"{table.name}/")
+
     def rest(self, table: Table) -> None:
         fleet.arrange(self.cluster)
         measure.wait_quiet(self)
@@ -155,6 +158,8 @@ class PostgresqlServers(postgresql.PostgresqlWithSlowSyncs):
         self._sql("set enable_seqscan = on; set enable_bitmapscan = on; "
                   f"delete from {table.name} where key >= '{table.name}/'")
 
+    clear = delete_all
+
     def rest(self, table: Table) -> None:
         self._sql(f"vacuum analyze {table.name}")
         self.wait_replayed()
@@ -181,10 +186,11 @@ class Store:
                 self._run(Load(table, work, FILL_CALLERS))
             self.servers.rest(table)
 
-    def _bulk_turn(self, table: Table, imports: bool) -> Figures:
+    def _bulk_turn(self, table: Table, work: str) -> Figures:
         """Imports the table or deletes its rows, and checks what it holds then."""
+        imports = work == "import"
         if (table in self.imported) == imports:
-            self._bulk_turn(table, not imports)
+            self._bulk_turn(table, "clear" if imports else "import")
         path, expected = os.path.join(self.servers.directory, "rows.csv"), Contents()
         if imports:
             expected = write_shuffled(path, table.name, table.rows, table.value_bytes)
@@ -192,6 +198,8 @@ class Store:
         before, began = self.servers.spent(), time.monotonic()
         if imports:
             self.servers.import_file(table, path)
+        elif work == "clear":
+            self.servers.clear(table)
         else:
             self.servers.delete_all(table)
         figures = self._with_costs(before, {"per_s": table.rows / (time.monotonic() - began),
@@ -213,7 +221,7 @@ class Store:
         """Costs and counts are for each operation, and include the warm-up. It leaves no work that
         would slow the next store's turn."""
         if load.table.is_bulk:
-            return self._bulk_turn(load.table.of_round(number), load.work == "import")
+            return self._bulk_turn(load.table.of_round(number), load.work)
         before = self.servers.spent()
         figures = self._with_costs(before, self._run(load, number))
         self.written[load.table] += figures["written"]

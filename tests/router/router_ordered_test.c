@@ -102,8 +102,7 @@ static void close_all(const struct sent *sent, struct range_close_result result)
 }
 
 static void expect_told(const char *expected) {
-    cr_assert(slice_equal(slice_from_buf(&owner.told), S(expected)), "%.*s", (int)owner.told.len,
-              (const char *)owner.told.data);
+    cr_assert_str_eq(buf_text(&owner.told), expected, "%s", buf_text(&owner.told));
     buf_clear(&owner.told);
 }
 

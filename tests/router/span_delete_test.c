@@ -2,6 +2,7 @@
 #include "router/span_delete.h"
 
 #include "base/control/features.h"
+#include "txn/reserved.h"
 #include "txn/safeguards.h"
 
 #include <criterion/criterion.h>
@@ -78,7 +79,7 @@ static enum router_code answer_count(const struct router_request *request) {
 }
 
 static void clear(const struct txn_op *op) {
-    const uint32_t end = op->value.len > 0 ? number_of(op->value) : KEYS;
+    const uint32_t end = txn_key_is_reserved(op->value) ? KEYS : number_of(op->value);
     for (uint32_t i = number_of(op->key); i < end; i++) {
         if (versions[i] == 0 || versions[i] > op->as_of) continue;
         versions[i] = 0;

@@ -115,9 +115,9 @@ static bool list_key(void *ctx, struct slice key, const struct mvcc_version *new
     return listing->steps_left > 0;
 }
 
-/* False: the keys are many, or need the disk. Replicas may differ in that. */
-static bool list_deleted(const struct txn_evaluation *eval, const struct txn_lock *lock,
-                         struct listing *listing) {
+/* BUSY: the keys are many, or need the disk. Replicas may differ in that. */
+static enum status list_deleted(const struct txn_evaluation *eval, const struct txn_lock *lock,
+                                struct listing *listing) {
     struct txn_apply *apply = eval->apply;
     struct storage_engine *engine = apply->overlay.reader.engine;
     const uint64_t steps_max = apply->steps_max / TOLD_KEYS_SHARE + 2;
@@ -129,17 +129,19 @@ static bool list_deleted(const struct txn_evaluation *eval, const struct txn_loc
         txn_overlay_each_newest(&apply->overlay, lock->key, lock->end, list_key, listing, &sorted);
     apply->overlay.reader.engine = engine;
     apply->round_steps += sorted + MVCC_SEEK_STEPS * (1 + steps_max - listing->steps_left);
-    return status == STATUS_OK && listing->steps_left > 0;
+    return status == STATUS_OK && listing->steps_left == 0 ? STATUS_BUSY : status;
 }
 
 /* Caches and observers hear of a few deletions as of any others. After more, they start over. */
-void txn_clear_commit(const struct txn_evaluation *eval, const struct txn_lock *lock,
-                      uint64_t commit_ts) {
+enum status txn_clear_commit(const struct txn_evaluation *eval, const struct txn_lock *lock,
+                             uint64_t commit_ts) {
     struct txn_apply *apply = eval->apply;
     struct txn_overlay *overlay = &apply->overlay;
     struct listing listing = {.arena = eval->arena,
                               .as_of = lock->as_of > 0 ? lock->as_of : commit_ts - 1};
-    const bool is_listed = !apply->is_outdated && list_deleted(eval, lock, &listing);
+    const enum status status =
+        apply->is_outdated ? STATUS_BUSY : list_deleted(eval, lock, &listing);
+    if (status != STATUS_OK && status != STATUS_BUSY) return status;
     struct buf begin = {0};
     struct buf end = {0};
     mvcc_span_bounds(STORAGE_DATA, lock->key, lock->end, &begin, &end);
@@ -151,10 +153,8 @@ void txn_clear_commit(const struct txn_evaluation *eval, const struct txn_lock *
     storage_clear_put(overlay->reader.engine, apply->batch, &clear);
     buf_done(&begin);
     buf_done(&end);
-    if (!is_listed) {
-        txn_apply_outdate(apply, lock->key, lock->end, commit_ts);
-        return;
-    }
-    for (uint32_t i = 0; i < listing.count; i++)
+    if (status == STATUS_BUSY) txn_apply_outdate(apply, lock->key, lock->end, commit_ts);
+    for (uint32_t i = 0; status == STATUS_OK && i < listing.count; i++)
         txn_overlay_know_cleared(overlay, txn_overlay_key(overlay, listing.keys[i]), commit_ts);
+    return STATUS_OK;
 }

@@ -19,7 +19,7 @@ bool txn_clear_is_staged(const struct txn_evaluation *eval, struct slice key);
 uint32_t txn_clear_locks(const struct txn_evaluation *eval, struct txn_lock model,
                          struct txn_lock **ret_locks);
 /* After the versions that its command writes in that span. */
-void txn_clear_commit(const struct txn_evaluation *eval, const struct txn_lock *lock,
-                      uint64_t commit_ts);
+enum status txn_clear_commit(const struct txn_evaluation *eval, const struct txn_lock *lock,
+                             uint64_t commit_ts) MUST_CHECK;
 
 #endif

@@ -29,9 +29,10 @@ static enum status remove_lock(struct txn_evaluation *eval, struct txn_lock *loc
                                uint64_t commit_ts) {
     if (commit_ts > 0 && lock->members.len > 0) return txn_group_commit_lock(eval, lock, commit_ts);
     if (lock->kind == TXN_LOCK_ESCROW) return txn_escrow_end(eval, *lock, commit_ts);
-    if (commit_ts > 0 && lock->kind == TXN_LOCK_CLEAR) txn_clear_commit(eval, lock, commit_ts);
     bool writes = commit_ts > 0 && lock->kind < TXN_LOCK_READ;
     enum status status = writes ? write_version(eval, lock, commit_ts) : STATUS_OK;
+    if (commit_ts > 0 && lock->kind == TXN_LOCK_CLEAR)
+        status = txn_clear_commit(eval, lock, commit_ts);
     txn_lock_delete(eval->apply, lock);
     return status;
 }

@@ -143,8 +143,8 @@ Test(rpc_kv_raw, a_portion_of_a_span_is_charged_and_its_failure_names_no_request
     cr_assert(rpc_loop_run_until(loop, &raw.done, WAIT_US));
     /* The router's command has each key, and the portion has it once more. */
     cr_assert_geq(share_at_write, 2 * KEYS * KEY_BYTES);
-    cr_assert(strstr(raw.text, "unknown: one portion") && !strstr(raw.text, "request id"), "%s",
-              raw.text);
+    cr_assert(strstr(raw.text, "unknown: keys may be gone") && !strstr(raw.text, "request id"),
+              "%s", raw.text);
     rpc_client_free(channel);
 }
 
