@@ -77,8 +77,8 @@
 /* Holds the properties, the meta-index and the footer of a table: about 1 KiB. */
 #define TAIL_BYTES 8192
 
-/* A restore adds table after table. If one of at least a piece does not shrink by an eighth, so
- * many of the next are not compressed: the attempt is a fifth of a node's work. */
+/* A restore or a load adds table after table. If one of half a piece or more does not shrink by an
+ * eighth, so many of the next are not compressed: the attempt is a fifth of a node's work. */
 #define PLAIN_TABLES 7
 
 struct storage_rocksdb_ingest {
@@ -374,7 +374,7 @@ static enum status warm_file(const struct storage_rocksdb_ingest *ingest) {
 }
 
 static void judge_compression(const struct storage_rocksdb_ingest *ingest) {
-    if (ingest->plain || !ingest->writers[STORAGE_DATA] || ingest->bytes < PIECE_BYTES) return;
+    if (ingest->plain || !ingest->writers[STORAGE_DATA] || ingest->bytes < PIECE_BYTES / 2) return;
     uint64_t file_bytes = 0;
     rocksdb_sstfilewriter_file_size(ingest->writers[STORAGE_DATA], &file_bytes);
     if (file_bytes > ingest->bytes / 8 * 7)

@@ -221,6 +221,7 @@ Test(router_ordered, a_transaction_beyond_all_bounds_is_told_in_parts_by_key) {
     router_watch_set_transaction_bytes_max(owner.watch, 2500);
     struct sent *left = TAKE(1);
     answer(TAKE(1), "h5", 19, 1000);
+    TAKE(1); /* it is withdrawn */
     answer(left, "b5c5d5", 19, 1000);
     expect_told("");
     answer(TAKE(1), "b5c5d5", 15, 1000);

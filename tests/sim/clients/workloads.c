@@ -65,6 +65,9 @@ static const struct workload {
     {"replacements",
      {"write clear:a-l put:x insert:y", "write escrow:x escrow:y put:z",
       "snapshot get:z clear:x-y add:x get:a-l", "read get:xyz"}},
+    {"loads",
+     {"write insert:x insert:y insert:z", "write put:x put:y put:z", "write clear:x-y",
+      "read get:a-l"}},
     {"random", {NULL}},
     {"random", {NULL}},
 };
@@ -90,8 +93,8 @@ static void draw_program(struct sim *sim, struct buf *text) {
     static const char *const guards[] = {"exists:?",     "absent:?",    "equals:?",
                                          "version:?",    "unchanged:?", "unchanged:?-?",
                                          "unchanged:?-?"};
-    static const char *const ops[] = {"put:?", "delete:?", "insert:?",
-                                      "add:?", "escrow:?", "escrow:?", "clear:?-?"};
+    static const char *const ops[] = {"put:?",    "delete:?", "insert:?", "add:?",
+                                      "escrow:?", "escrow:?", "clear:?-?"};
     static const char *const others[] = {"get:?",  "get:xy",   "get:?-?", "lock:?", "lock:?-?",
                                          "peek:?", "peek:?-?", "save",    "undo"};
     static const char *const locks[] = {"claim:?", "claim:xy", "fence:?-?"};
