@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/mutex.h"
 #include "base/numbers.h"
 #include "storage/clears/clears.h"
 #include "storage/engine_impl.h"
@@ -296,4 +297,15 @@ const char *storage_family_name(enum storage_family family) {
     };
     ASSERT_CMP(family, <, STORAGE_FAMILY_COUNT);
     return names[family];
+}
+
+struct storage_clears *storage_clears_of(struct storage_engine *engine,
+                                         const struct storage_snapshot *snapshot) {
+    if (snapshot) return storage_clears_ref(snapshot->clears);
+    engine = storage_engine_owner(engine);
+    if (!atomic_load(&engine->clears)) return NULL;
+    mutex_lock(&engine->clears_lock);
+    struct storage_clears *clears = storage_clears_ref(atomic_load(&engine->clears));
+    mutex_unlock(&engine->clears_lock);
+    return clears;
 }

@@ -136,4 +136,11 @@ struct storage_ops {
  * on disk and never change. */
 const char *storage_family_name(enum storage_family family);
 
+/* The engine that a view shows. */
+static inline struct storage_engine *storage_engine_owner(struct storage_engine *engine) {
+    while (engine->viewed)
+        engine = engine->viewed;
+    return engine;
+}
+
 #endif

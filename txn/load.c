@@ -9,6 +9,8 @@
 
 /* A few large rows are cheap in a memtable, too. */
 #define BYTES_PER_ROW_MAX 4096U
+/* The worker passes old versions as it reads the table back. */
+#define OLD_ROWS_PER_ROW_MAX 8U
 
 bool txn_is_load(const struct txn_span *span, const struct txn_command *command) {
     if (span->load_bytes_min == 0 ||
@@ -38,11 +40,6 @@ static struct buf end_of(const struct txn_command *command) {
     return end;
 }
 
-/* As txn_evaluation_stage_record, for a key without a version. */
-static bool has_note(const struct txn_command *command) {
-    return txn_is_idempotent(command) && txn_command_inserts(command);
-}
-
 /* ---- the table ---- */
 
 static uint64_t hash_row(uint64_t hash, struct slice key, struct slice row) {
@@ -56,7 +53,8 @@ enum status txn_table_read_back(const struct txn_table *table, struct storage_en
     uint64_t hash = 0;
     for (storage_iterator_seek_first(rows); storage_iterator_valid(rows);
          storage_iterator_next(rows))
-        hash = hash_row(hash, storage_iterator_key(rows), storage_iterator_value(rows));
+        if (mvcc_version_of(storage_iterator_key(rows)) == table->commit_ts)
+            hash = hash_row(hash, storage_iterator_key(rows), storage_iterator_value(rows));
     const enum status status = storage_iterator_status(rows);
     storage_iterator_free(rows);
     return status == STATUS_OK && hash != table->hash ? STATUS_MISMATCH : status;
@@ -70,23 +68,55 @@ void txn_table_free(struct txn_table *table) {
     memory_free(table);
 }
 
-/* Sets the table's span. EXISTS: that has a version or a clear. */
-static enum status find_room(struct storage_engine *engine, const struct txn_command *command,
-                             struct txn_table *table) {
-    struct buf behind = end_of(command);
-    mvcc_span_bounds(STORAGE_DATA, command->ops->key, slice_from_buf(&behind), &table->begin,
-                     &table->end);
-    const bool has_clears =
-        storage_has_clears(engine, command->ops->key, slice_from_buf(&behind), MVCC_TS_MAX);
-    buf_done(&behind);
-    if (has_clears) return STATUS_EXISTS;
+static bool stop_at_row(void *ctx, struct slice key, uint64_t commit_ts, struct slice value) {
+    *(bool *)ctx = true;
+    return false;
+}
+
+static enum status require_few_rows(struct storage_engine *engine, const struct txn_table *table,
+                                    uint64_t rows_max) {
     struct storage_iterator *rows = storage_iterator_new(
         engine, NULL, STORAGE_DATA, slice_from_buf(&table->begin), slice_from_buf(&table->end));
-    storage_iterator_seek_first(rows);
-    const enum status status =
-        storage_iterator_valid(rows) ? STATUS_EXISTS : storage_iterator_status(rows);
+    uint64_t steps = 0;
+    for (storage_iterator_seek_first(rows); storage_iterator_valid(rows) && steps <= rows_max;
+         storage_iterator_next(rows))
+        steps += 1 + storage_iterator_value(rows).len / BYTES_PER_ROW_MAX;
+    const enum status status = steps > rows_max ? STATUS_EXISTS : storage_iterator_status(rows);
     storage_iterator_free(rows);
     return status;
+}
+
+/* Sets the table's span. EXISTS: that has a live key, so others may be writing there, or it has too
+ * much history. */
+static enum status find_room(struct storage_engine *engine, const struct txn_command *command,
+                             struct txn_table *table) {
+    const uint64_t rows_max = (uint64_t)command->op_count * OLD_ROWS_PER_ROW_MAX;
+    struct mvcc_pace pace = {.steps_left = (rows_max + 1) * (1 + MVCC_SEEK_STEPS)};
+    struct buf behind = end_of(command);
+    bool is_live = false;
+    table->commit_ts = command->commit_ts;
+    mvcc_span_bounds(STORAGE_DATA, command->ops->key, slice_from_buf(&behind), &table->begin,
+                     &table->end);
+    enum status status =
+        mvcc_scan(&(struct mvcc_reader){.engine = engine}, command->ops->key,
+                  slice_from_buf(&behind), MVCC_TS_MAX, false, stop_at_row, &is_live, &pace);
+    if (status == STATUS_OK && (is_live || pace.resume.len > 0)) status = STATUS_EXISTS;
+    buf_done(&pace.resume);
+    buf_done(&behind);
+    return status == STATUS_OK ? require_few_rows(engine, table, rows_max) : status;
+}
+
+/* As txn_evaluation_stage_record. */
+static enum status place_record(struct storage_engine *engine, const struct txn_command *command,
+                                struct txn_table *table) {
+    if (!txn_is_idempotent(command) || !txn_command_inserts(command)) return STATUS_OK;
+    struct mvcc_version version;
+    struct buf value = {0};
+    const enum status status = mvcc_get(&(struct mvcc_reader){.engine = engine},
+                                        txn_command_anchor(command), MVCC_TS_MAX, &value, &version);
+    buf_done(&value);
+    table->has_note = status == STATUS_NOT_FOUND;
+    return table->has_note ? STATUS_OK : status;
 }
 
 static void encode_note(struct buf *out, struct slice encoded, const struct txn_command *command) {
@@ -104,7 +134,7 @@ static enum status add_rows(struct txn_table *table, struct slice encoded,
     struct buf key = {0};
     struct buf row = {0};
     enum status status = STATUS_OK;
-    if (has_note(command)) encode_note(&note, encoded, command);
+    if (table->has_note) encode_note(&note, encoded, command);
     for (uint32_t i = 0; i < command->op_count && status == STATUS_OK; i++) {
         buf_clear(&key);
         buf_clear(&row);
@@ -130,6 +160,7 @@ enum status txn_load_prepare(struct storage_engine *engine, struct slice encoded
     struct txn_table *table = MEMORY_NEW(struct txn_table);
     enum status status =
         storage_backlog_percent(engine) > 0 ? STATUS_BUSY : find_room(engine, &command, table);
+    if (status == STATUS_OK) status = place_record(engine, &command, table);
     if (status == STATUS_OK) status = storage_ingest_new(engine, &table->ingest);
     if (status == STATUS_OK) status = add_rows(table, encoded, &command);
     if (status == STATUS_OK) {
@@ -158,8 +189,12 @@ bool txn_load_commit(struct txn_evaluation *eval) {
     apply->table = load->table;
     load->table = NULL;
     eval->outcome->commit_ts = command->commit_ts;
-    eval->record_staged = has_note(command);
+    eval->record_staged = apply->table->has_note;
     struct buf end = end_of(command);
+    struct storage_engine *engine = apply->overlay.reader.engine;
+    if (storage_has_clears(engine, command->ops->key, slice_from_buf(&end), MVCC_TS_MAX))
+        for (uint32_t i = 0; i < command->op_count; i++)
+            storage_clears_written(engine, apply->batch, command->ops[i].key);
     txn_dead_spans_written_in(&apply->overlay.dead, command->ops->key, slice_from_buf(&end));
     txn_apply_outdate(apply, command->ops->key, slice_from_buf(&end), command->commit_ts);
     buf_done(&end);

@@ -1,6 +1,6 @@
 /* A *load* is a large command that only puts or inserts ascending keys. Where its keys' span has no
- * row, a replica takes it in as a table, which spares it the write-ahead log, the memtable and the
- * compactions on the way down.
+ * live key, a replica takes it in as a table, which spares it the write-ahead log, the memtable and
+ * the compactions on the way down.
  *
  * The table has the very rows that the operations would write, and is installed atomically with the
  * batch of its round. So each replica chooses for itself, and no format knows of loads. */
@@ -17,7 +17,8 @@ struct txn_evaluation;
 struct txn_table {
     struct storage_ingest *ingest; /* prepared */
     struct buf begin, end;         /* in `data` */
-    uint64_t hash;                 /* of its rows */
+    uint64_t commit_ts, hash;      /* of its rows */
+    bool has_note;                 /* its anchor's row has the request's record */
 };
 
 /* What is ready for the next command of a range. */
@@ -40,7 +41,7 @@ void txn_load_done(struct txn_load *load);
 bool txn_load_commit(struct txn_evaluation *eval);
 /* The table that must be installed with the batch of the round, or NULL. The caller frees it. */
 struct txn_table *txn_apply_take_table(struct txn_apply *apply);
-/* Once it is installed. MISMATCH: the engine has other rows in its span. */
+/* Once it is installed. MISMATCH: the engine has other versions of that timestamp there. */
 enum status txn_table_read_back(const struct txn_table *table,
                                 struct storage_engine *engine) MUST_CHECK;
 void txn_table_free(struct txn_table *table); /* NULL is fine */

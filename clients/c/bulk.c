@@ -52,10 +52,15 @@ static void cut_piece(struct bulk *bulk) {
     struct library_piece *piece = &bulk->piece;
     struct library_bounds bounds = {0};
     library_piece_sort(piece);
-    if (piece->count > 0)
-        library_bounds_learn(&bounds, &bulk->db->questions, piece->rows[0].key,
-                             piece->rows[piece->count - 1].key, bulk->timeout_us);
-    library_piece_cut(piece, &bounds, LIBRARY_LOAD);
+    if (piece->count == 0) return;
+    const struct slice least = piece->rows[0].key;
+    const struct slice greatest = piece->rows[piece->count - 1].key;
+    library_bounds_learn(&bounds, &bulk->db->questions, least, greatest, bulk->timeout_us);
+    const bool is_load =
+        (piece->count > LIBRARY_SMALL_BATCH.rows || piece->bytes > LIBRARY_SMALL_BATCH.bytes) &&
+        !bounds.has_failed &&
+        library_span_is_empty(bulk->db->client, least, greatest, bulk->timeout_us);
+    library_piece_cut(piece, &bounds, is_load ? LIBRARY_LOAD : LIBRARY_SMALL_BATCH);
     library_bounds_done(&bounds);
 }
 

@@ -9,6 +9,8 @@
 
 /* Ranges split as they fill, so their bounds are asked for anew after so many batches. */
 #define BOUNDS_LIFE_BATCHES 256U
+/* A range makes one table at a time, so more loads would only use up their time. */
+#define LOADS_PER_RANGE_MAX 2U
 #define PLAN_BYTES (LIBRARY_BATCH_ROWS / 8 + 1)
 _Static_assert(PLAN_BYTES <= ROUTER_ONCE_RESULT_BYTES_MAX, "a plan is a result");
 _Static_assert(LIBRARY_BATCH_ROWS <= 9999, "the number of a part fits into its suffix");
@@ -19,6 +21,7 @@ enum step { STEP_PLAN, STEP_WHOLE, STEP_LEAD, STEP_REST, STEP_NONE };
 struct sending {
     struct library_batch *batch;
     enum step step;
+    size_t rank;     /* of its first key among the bounds */
     bool was_reused; /* the whole or the lead was refused so, and the other one is tried */
     uint8_t plan[PLAN_BYTES];
     struct router_once once;
@@ -52,6 +55,29 @@ static bool propose_plan(struct sending *sending, const struct library_bounds *b
     }
     memory_free(least);
     return ranges > 1;
+}
+
+/* Marks where a small batch would end. False: the batch is small, or will become a table. */
+static bool propose_small_parts(struct sending *sending, const struct library_parts *parts) {
+    const struct library_write *write = &sending->batch->write;
+    const struct txn_command *whole = write->command;
+    bool is_decided = parts->bounds.has_failed;
+    bool is_cut = false;
+    struct library_batch_size size = {0};
+    for (uint32_t i = 0; i < whole->op_count; i++) {
+        if (size.rows == LIBRARY_SMALL_BATCH.rows || size.bytes >= LIBRARY_SMALL_BATCH.bytes) {
+            if (!is_decided &&
+                library_span_is_empty(parts->questions.client, whole->ops[0].key,
+                                      whole->ops[whole->op_count - 1].key, write->timeout_us))
+                return false;
+            is_decided = is_cut = true;
+            sending->plan[i / 8] |= (uint8_t)(1U << i % 8);
+            size = (struct library_batch_size){0};
+        }
+        size.rows++;
+        size.bytes += (uint32_t)(whole->ops[i].key.len + whole->ops[i].value.len);
+    }
+    return is_cut;
 }
 
 static struct slice id_of_part(struct arena *arena, struct slice batch_id, uint32_t number) {
@@ -159,11 +185,17 @@ static void on_rest(void *ctx, const struct router_reply *reply) {
 struct round {
     struct library_write writes[LIBRARY_WRITES_MAX];
     uint32_t count;
+    uint32_t rows, rows_max; /* Parts are added while it has fewer. */
 };
+
+static bool has_room(const struct round *round) {
+    return round->count < LIBRARY_WRITES_MAX && round->rows < round->rows_max;
+}
 
 static struct library_write *add_write(struct round *round, struct sending *sending,
                                        const struct txn_command *command, router_done_fn *done) {
     struct library_write *write = &round->writes[round->count++];
+    round->rows += command->op_count;
     *write = (struct library_write){.command = command,
                                     .timeout_us = sending->batch->write.timeout_us,
                                     .done = done,
@@ -176,7 +208,7 @@ static void add_rest(struct round *round, struct sending *sending) {
         finish(sending, &sending->last);
         return;
     }
-    while (sending->next_part < sending->part_count && round->count < LIBRARY_WRITES_MAX) {
+    while (sending->next_part < sending->part_count && has_room(round)) {
         const uint32_t i = sending->next_part++;
         if (i != sending->lead && sending->parts[i].op_count > 0)
             add_write(round, sending, &sending->parts[i], on_rest);
@@ -226,6 +258,18 @@ static void learn_bounds(struct library_parts *parts, const struct library_batch
                              batches->write.timeout_us);
 }
 
+static bool sends_load(const struct sending *sending) {
+    return sending->step == STEP_WHOLE &&
+           sending->batch->write.command->op_count > LIBRARY_SMALL_BATCH.rows;
+}
+
+static bool waits_for_loads(const struct sending *first, const struct sending *sending) {
+    uint32_t loads = 0;
+    for (const struct sending *other = first; other < sending; other++)
+        loads += sends_load(other) && other->rank == sending->rank;
+    return sends_load(sending) && loads >= LOADS_PER_RANGE_MAX;
+}
+
 void library_parts_write(struct library_parts *parts, struct library_batch *batches,
                          uint32_t count) {
     struct sending all[LIBRARY_WRITES_MAX];
@@ -234,13 +278,17 @@ void library_parts_write(struct library_parts *parts, struct library_batch *batc
     for (uint32_t i = 0; i < count; i++) {
         ASSERT_CMP(batches[i].write.command->op_count, <=, LIBRARY_BATCH_ROWS);
         all[i] = (struct sending){.batch = &batches[i], .step = STEP_WHOLE};
-        if (batches[i].may_be_cut && propose_plan(&all[i], &parts->bounds)) all[i].step = STEP_PLAN;
+        all[i].rank = library_bounds_rank(&parts->bounds, batches[i].write.command->ops->key);
+        if (!batches[i].may_be_cut) continue;
+        const bool crosses_ranges = propose_plan(&all[i], &parts->bounds);
+        if (propose_small_parts(&all[i], parts) || crosses_ranges) all[i].step = STEP_PLAN;
     }
     for (bool is_over = false; !is_over;) {
-        struct round round = {0};
+        struct round round = {.rows_max = count * LIBRARY_SMALL_BATCH.rows};
         is_over = true;
         for (uint32_t i = 0; i < count; i++) {
-            if (round.count < LIBRARY_WRITES_MAX) add_step(&round, &all[i]);
+            if (round.count < LIBRARY_WRITES_MAX && !waits_for_loads(all, &all[i]))
+                add_step(&round, &all[i]);
             is_over = is_over && all[i].step == STEP_NONE;
         }
         if (round.count > 0) library_write_all(parts->questions.client, round.writes, round.count);

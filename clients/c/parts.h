@@ -1,5 +1,6 @@
-/* Writes the batches of a resumable load in parts, one for each range. A later run may send a batch
- * again, with the same request id, when the ranges are different. Each row is still written once.
+/* Writes the batches of a resumable load in parts: one for each range, and small ones where a large
+ * batch meets other keys. A later run may send a batch again, with the same request id, when the
+ * ranges are different. Each row is still written once.
  *
  * 1. A batch is only cut as its *plan* says. The cluster keeps that as the result of an idempotency
  *    key, which is the batch's request id. So the first plan holds for all runs.

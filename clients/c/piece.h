@@ -20,7 +20,7 @@ struct library_batch_size {
     uint32_t rows, bytes;
 };
 #define LIBRARY_SMALL_BATCH ((struct library_batch_size){1000, 1024 * 1024})
-/* Of sorted rows, which replicas may take in as a table (txn/load.h). */
+/* Of sorted rows with no other key between them, which replicas take in as a table (txn/load.h). */
 #define LIBRARY_BATCH_ROWS 8000u
 #define LIBRARY_BATCH_BYTES (4u * 1024u * 1024u)
 #define LIBRARY_LOAD ((struct library_batch_size){LIBRARY_BATCH_ROWS, LIBRARY_BATCH_BYTES})

@@ -254,6 +254,7 @@ static enum status add_prefix(struct import *import, struct buf *error) {
 static bool becomes_overdue(const struct import *import, struct import_batch *batch) {
     batch->is_overdue = !import->may_reorder && !import_follows_an_attempt(import) &&
                         import->reader.state != ROW_IN_EXPORT && batch->count > 0 &&
+                        !import_batch_is_full(batch) &&
                         clock_monotonic_us(clock_system()) >= batch->due_us;
     return batch->is_overdue;
 }

@@ -10,25 +10,8 @@
 
 /* ---- in memory ---- */
 
-static struct storage_engine *owner_of(struct storage_engine *engine) {
-    while (engine->viewed)
-        engine = engine->viewed;
-    return engine;
-}
-
-struct storage_clears *storage_clears_of(struct storage_engine *engine,
-                                         const struct storage_snapshot *snapshot) {
-    if (snapshot) return storage_clears_ref(snapshot->clears);
-    engine = owner_of(engine);
-    if (!atomic_load(&engine->clears)) return NULL;
-    mutex_lock(&engine->clears_lock);
-    struct storage_clears *clears = storage_clears_ref(atomic_load(&engine->clears));
-    mutex_unlock(&engine->clears_lock);
-    return clears;
-}
-
 static void change(struct storage_engine *engine, const struct storage_clear *clear, bool stays) {
-    engine = owner_of(engine);
+    engine = storage_engine_owner(engine);
     mutex_lock(&engine->clears_lock);
     struct storage_clears *before = atomic_load(&engine->clears);
     atomic_store(&engine->clears, stays ? storage_clears_with(before, clear)

@@ -18,11 +18,14 @@
 #include "storage/clears/set.h"
 #include "storage/engine.h"
 
-/* ---- clears.c ---- */
+/* ---- engine.c ---- */
 
 /* A reference to those of the snapshot; NULL: to the latest. It is cheap if there are none. */
 struct storage_clears *storage_clears_of(struct storage_engine *engine,
                                          const struct storage_snapshot *snapshot);
+
+/* ---- clears.c ---- */
+
 /* Whether one up to `ts` overlaps the user keys [start, end); empty end: no end. */
 bool storage_has_clears(struct storage_engine *engine, struct slice start, struct slice end,
                         uint64_t ts);

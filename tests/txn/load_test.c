@@ -63,16 +63,32 @@ Test(txn_load, leaves_the_same_rows_and_records_and_is_done_once) {
     cr_assert_not(write_two("inserts", true, "c", "d"));
 }
 
-Test(txn_load, needs_ascending_keys_and_an_empty_span) {
+Test(txn_load, needs_ascending_keys_and_no_live_one_between) {
     cr_assert_not(write_two("", false, "n", "m"));
     cr_assert_not(write_two("", false, "x", "x"));
     cr_assert_not(write_two("", true, "l", "o"));
     cr_assert_not(write_two("", true, "k", "l"));
+}
+
+static void clear(const char *start, const char *end) {
     struct build build;
     build_begin(&build, "");
-    build.ops[build.command.op_count++] = txn_clear_op(text("b"), text("c"));
+    build.ops[build.command.op_count++] = txn_clear_op(text(start), text(end));
     cr_assert_not(run(&build));
-    cr_assert_not(write_two("", false, "a", "d"));
+}
+
+static uint64_t hash_of_clears(const struct range_under_test *range) {
+    return memory_engine_hash(range->engine, &(struct storage_span){.family = STORAGE_LOCK});
+}
+
+Test(txn_load, replaces_cleared_keys_and_ends_only_the_vacancy_of_their_clears) {
+    cr_assert(write_two("first", true, "a", "d"));
+    clear("a", "b");
+    clear("b", "c");
+    clear("c", "e");
+    cr_assert(write_two("second", true, "a", "d"));
+    cr_assert_eq(hash_of_clears(&loaded), hash_of_clears(&plain));
+    cr_assert_not(write_two("second", true, "a", "d"));
 }
 
 Test(txn_load, drops_the_table_of_a_refused_command) {

@@ -112,7 +112,8 @@ static enum status sweep_key(struct sweeper *sweeper) {
                                       safe_point + 1);
     sweeper->steps += 1 + row.len / MVCC_STEP_BYTES;
     if (cleared_ts > 0) {
-        const enum status status = stays ? STATUS_OK : tell_gone(sweeper, cleared_ts);
+        /* No row tells of this deletion any more, even if the key stays. */
+        const enum status status = tell_gone(sweeper, cleared_ts);
         return status == STATUS_OK ? remove_rest_of_key(sweeper) : status;
     }
     end_run(sweeper);

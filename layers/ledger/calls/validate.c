@@ -7,6 +7,7 @@
 #include "layers/ledger/calls/call.h"
 #include "layers/ledger/calls/choice.h"
 #include "txn/reserved.h"
+#include "txn/safeguards.h"
 
 /* Appends the sentence, and is false. */
 #define REJECT(error, ...) (buf_printf(error, __VA_ARGS__), false)
@@ -85,7 +86,13 @@ static bool validate_own_steps(const struct ledger_transfer *transfer, struct bu
     for (uint32_t i = 0; i < steps.op_count; i++) {
         ASSERT(!steps.ops[i].is_bookkeeping);
         if (steps.ops[i].ttl_ms > 0) return REJECT(error, "a transfer's operations take no ttl");
-        if (!validate_own_key(steps.ops[i].key, error)) return false;
+        struct slice key = steps.ops[i].key;
+        struct slice start;
+        struct slice end;
+        if (steps.ops[i].kind == TXN_OP_CLEAR &&
+            txn_clear_protected_part(&steps.ops[i], &start, &end))
+            key = start;
+        if (!validate_own_key(key, error)) return false;
     }
     return txn_command_check(&steps, error) == STATUS_OK;
 }

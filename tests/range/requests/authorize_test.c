@@ -117,7 +117,7 @@ Test(range_authorize, a_sample_needs_read_even_from_an_admin) {
 
 Test(range_authorize, operations_that_tell_of_values_need_read_too) {
     for (enum txn_op_kind kind = TXN_OP_PUT; kind < TXN_OP_KINDS_END; kind++) {
-        if (!txn_op_traits(kind)->name) continue;
+        if (!txn_op_traits(kind)->name || kind == TXN_OP_CLEAR) continue;
         PERMITTED(operation(kind, "a"));
         DENIED(operation(kind, "b"));
         if (kind == TXN_OP_PUT || kind == TXN_OP_DELETE)
@@ -127,6 +127,11 @@ Test(range_authorize, operations_that_tell_of_values_need_read_too) {
     }
     DENIED(solo_put("b", "1"));
     cr_assert_str_empty(solo_value("b"));
+}
+
+Test(range_authorize, a_clear_needs_write_on_all_of_its_span) {
+    struct txn_op clear = txn_clear_op(S("a"), S("d"));
+    DENIED(solo_command((struct txn_command){.op_count = 1, .ops = &clear}));
 }
 
 Test(range_authorize, guards_need_read) {
