@@ -14,8 +14,10 @@ const (
 	bulkPieceRows     = 400_000
 	bulkPieceBytes    = 64 << 20
 	bulkPieceWait     = time.Second // from its first row until a piece is written, full or not
-	bulkBatchRows     = 8000        // enough for a server to take a batch in as a table
-	bulkBatchBytes    = 4 << 20
+	bulkBatchRows     = 1000        // others' writes to the range wait while a batch is applied
+	bulkBatchBytes    = 1 << 20
+	bulkLoadRows      = 8000 // for an empty span, where a server takes a batch in as a table
+	bulkLoadBytes     = 4 << 20
 	bulkWritesAtOnce  = 8
 	bulkKeyBytesMax   = 4096
 	bulkValueBytesMax = 1 << 20
@@ -181,10 +183,17 @@ func (c *Client) batchesOf(ctx context.Context, p *bulkPiece) (batches [][]Step)
 		return nil
 	}
 	keys := make([]string, 0, len(p.values))
-	for key := range p.values {
+	total := 0
+	for key, value := range p.values {
 		keys = append(keys, key)
+		total += len(key) + len(value)
 	}
 	sort.Strings(keys)
+	rowsMax, bytesMax := bulkBatchRows, bulkBatchBytes
+	exceedsABatch := len(keys) > rowsMax || len(keys) > 1 && total > bytesMax
+	if exceedsABatch && c.isKnownEmpty(ctx, keys[0], keys[len(keys)-1]) {
+		rowsMax, bytesMax = bulkLoadRows, bulkLoadBytes
+	}
 	bounds := c.rangeBounds(ctx, keys[0], keys[len(keys)-1])
 	last, bytes := -1, 0
 	for _, key := range keys {
@@ -192,7 +201,7 @@ func (c *Client) batchesOf(ctx context.Context, p *bulkPiece) (batches [][]Step)
 		for ; len(bounds) > 0 && bounds[0] <= key; bounds = bounds[1:] {
 			crosses = true
 		}
-		if last < 0 || crosses || len(batches[last]) == bulkBatchRows || bytes >= bulkBatchBytes {
+		if last < 0 || crosses || len(batches[last]) == rowsMax || bytes >= bytesMax {
 			batches = append(batches, nil)
 			last, bytes = last+1, 0
 		}

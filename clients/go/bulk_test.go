@@ -59,6 +59,29 @@ func TestABulkPutWritesBatchesThatCanBecomeTables(t *testing.T) {
 	equal(t, first.Version, last.Version)
 }
 
+func TestABulkPutWritesSmallBatchesAmongLiveKeys(t *testing.T) {
+	for size, want := range map[int][]int{1: {1000, 500}, 8192: {128, 72}} {
+		prefix, last := fmt.Sprint("bulk-used/", size, "/"), 999+want[0]+want[1]
+		must(db.Write(ctx, steps{flotilla.Put(fmt.Sprint(prefix, last), nil)})) // it counts too
+		must(db.PutBulk(ctx, func(yield func(string, []byte) bool) {
+			for i := 1000; i <= last; i++ {
+				yield(fmt.Sprint(prefix, i), make([]byte, size))
+			}
+		}))
+		var batches []int
+		var version flotilla.Version
+		rows := db.Scan(ctx, flotilla.Prefix(prefix), &scan{KeysOnly: true})
+		for rows.Next() {
+			if rows.Row().Version != version {
+				batches, version = append(batches, 0), rows.Row().Version
+			}
+			batches[len(batches)-1]++
+		}
+		equal(t, rows.Err(), nil)
+		equal(t, batches, want)
+	}
+}
+
 // awaitValue returns when the key has the value, or fails the test.
 func awaitValue(t *testing.T, key, value string) {
 	for began := time.Now(); valueOf(key) != value; time.Sleep(20 * time.Millisecond) {

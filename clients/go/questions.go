@@ -70,13 +70,9 @@ func (c *Client) SplitKeys(ctx context.Context, span Span, parts int) ([]string,
 // rangeBounds returns the keys behind least and up to greatest at which ranges begin, as a hint. A
 // user who may not scan there gets none.
 func (c *Client) rangeBounds(ctx context.Context, least, greatest string) (bounds []string) {
-	// A cluster that does not answer should be reported by the write, and not much later.
-	timeout := c.config.Timeout
-	if deadline, ok := ctx.Deadline(); ok {
-		timeout = lesser(timeout, time.Until(deadline))
-	}
+	timeout := c.hintTimeout(ctx)
 	for least < greatest && len(bounds) < rangeBoundsMax {
-		answer, err := unary[kv.SplitKeysResponse](c.trying(ctx, timeout/4), "SplitKeys",
+		answer, err := unary[kv.SplitKeysResponse](c.trying(ctx, timeout), "SplitKeys",
 			&kv.SplitKeysRequest{
 				Start:    []byte(least),
 				End:      []byte(greatest + "\x00"),
@@ -95,6 +91,31 @@ func (c *Client) rangeBounds(ctx context.Context, least, greatest string) (bound
 		least = bounds[len(bounds)-1]
 	}
 	return bounds
+}
+
+// isKnownEmpty says whether one short scan shows that there is no key from least up to greatest.
+// An error says no: the user may lack the permission to read, and a write reports all else.
+func (c *Client) isKnownEmpty(ctx context.Context, least, greatest string) bool {
+	reply, err := c.trying(ctx, c.hintTimeout(ctx)).piped(&kv.PipeCall{
+		Request: &kv.PipeCall_Scan{Scan: &kv.ScanRequest{
+			Start:    []byte(least),
+			End:      []byte(greatest + "\x00"),
+			Mode:     Snapshot,
+			KeysOnly: true,
+			RowLimit: 1,
+		}}})
+	page := reply.GetScan()
+	return err == nil && page != nil && len(page.Rows) == 0 && !page.More
+}
+
+// hintTimeout limits a question that comes before a write. A cluster that does not answer should
+// be reported by the write, and not much later.
+func (c *Client) hintTimeout(ctx context.Context) time.Duration {
+	timeout := c.config.Timeout
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = lesser(timeout, time.Until(deadline))
+	}
+	return timeout / 4
 }
 
 // CurrentVersion returns a version for At, which shows every write that was acknowledged before.

@@ -10,8 +10,10 @@ import type { OperationStep } from "./writes";
 const PIECE_ROWS = 100_000;
 const PIECE_BYTES = 64 << 20;
 const PIECE_WAIT_MS = 1000; // from its first row on
-const BATCH_ROWS = 8000; // enough for a server to take a batch in as a table
-const BATCH_BYTES = 4 << 20;
+const BATCH_ROWS = 1000; // others' writes to the range wait while a batch is applied
+const BATCH_BYTES = 1 << 20;
+const LOAD_ROWS = 8000; // for an empty span, where a server takes a batch in as a table
+const LOAD_BYTES = 4 << 20;
 const WRITES_AT_ONCE = 8;
 const KEY_BYTES_MAX = 4096;
 const VALUE_BYTES_MAX = 1 << 20;
@@ -20,6 +22,12 @@ export type Pair = readonly [key: Data, value: Data];
 export type Pairs = Iterable<Pair> | AsyncIterable<Pair>;
 type Write = (steps: OperationStep[]) => Promise<unknown>;
 type Bounds = (least: Buffer, greatest: Buffer) => Promise<Buffer[]>;
+type IsEmpty = (least: Buffer, greatest: Buffer) => Promise<boolean>;
+
+function exceedsABatch(rows: { key: Buffer; put: Buffer }[]): boolean {
+  return rows.length > BATCH_ROWS || rows.length > 1 &&
+    rows.reduce((bytes, { key, put }) => bytes + key.length + put.length, 0) > BATCH_BYTES;
+}
 
 class Piece {
   /** These two count superseded rows too. */
@@ -48,18 +56,21 @@ class Piece {
     this.bytes += key.length + value.length;
   }
 
-  async batches(boundsOf: Bounds): Promise<OperationStep[][]> {
+  async batches(boundsOf: Bounds, isEmpty: IsEmpty): Promise<OperationStep[][]> {
     const rows = [...this.values].sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([key, put]) => ({ key: Buffer.from(key, "latin1"), put }));
     if (rows.length === 0) return [];
-    const bounds = await boundsOf(rows[0].key, rows[rows.length - 1].key);
+    const [least, greatest] = [rows[0].key, rows[rows.length - 1].key];
+    const isLoad = exceedsABatch(rows) && await isEmpty(least, greatest);
+    const [rowsMax, bytesMax] = isLoad ? [LOAD_ROWS, LOAD_BYTES] : [BATCH_ROWS, BATCH_BYTES];
+    const bounds = await boundsOf(least, greatest);
     const batches: OperationStep[][] = [];
     let bytes = 0;
     let rank = 0;
     for (const { key, put } of rows) {
       const former = rank;
       while (rank < bounds.length && bounds[rank].compare(key) <= 0) rank++;
-      if (batches.length === 0 || batches.at(-1)?.length === BATCH_ROWS || bytes >= BATCH_BYTES ||
+      if (batches.length === 0 || batches.at(-1)?.length === rowsMax || bytes >= bytesMax ||
           rank > former) {
         batches.push([]);
         bytes = 0;
@@ -97,7 +108,10 @@ class Writer {
   private dueMs = 0;
   private timer?: NodeJS.Timeout;
 
-  constructor(private readonly write: Write, private readonly bounds: Bounds) {}
+  constructor(
+    private readonly write: Write, private readonly bounds: Bounds,
+    private readonly isEmpty: IsEmpty,
+  ) {}
 
   add(row: Pair): void {
     this.piece.add(row);
@@ -122,7 +136,7 @@ class Writer {
     await earlier;
     if (this.failure) return;
     try {
-      await writeAll(this.write, await piece.batches(this.bounds));
+      await writeAll(this.write, await piece.batches(this.bounds, this.isEmpty));
       this.written += piece.rows;
     } catch (cause) {
       this.failure = { cause };
@@ -135,11 +149,13 @@ function incomplete(written: number, state: string, cause: unknown): Incomplete 
   return Object.assign(new Incomplete(text, written), { cause });
 }
 
-export async function putBulk(write: Write, bounds: Bounds, rows: Pairs): Promise<number> {
+export async function putBulk(
+  write: Write, bounds: Bounds, isEmpty: IsEmpty, rows: Pairs,
+): Promise<number> {
   if (!(Symbol.iterator in Object(rows) || Symbol.asyncIterator in Object(rows))) {
     throw new TypeError("expected an iterable of [key, value], such as Object.entries(values)");
   }
-  const writer = new Writer(write, bounds);
+  const writer = new Writer(write, bounds, isEmpty);
   let badRow: { cause: unknown } | undefined;
   try {
     for await (const row of rows) {

@@ -342,7 +342,8 @@ export class Client {
     checkOptions(options, ...CALL_OPTIONS);
     return putBulk(
       (steps) => this.write(steps, options),
-      (least, greatest) => questions.rangeBounds(this.session, least, greatest, options), rows);
+      (least, greatest) => questions.rangeBounds(this.session, least, greatest, options),
+      (least, greatest) => questions.isKnownEmpty(this.session, least, greatest, options), rows);
   }
 
   /**

@@ -74,6 +74,22 @@ export async function rangeBounds(
   return bounds;
 }
 
+/** Whether one short scan shows that there is no key from `least` up to `greatest`. */
+export async function isKnownEmpty(
+  session: Session, least: Buffer, greatest: Buffer, options: CallOptions,
+): Promise<boolean> {
+  const end = Buffer.concat([greatest, Buffer.of(0)]);
+  const timeoutMs = Math.ceil((options.timeoutMs ?? session.timeoutMs) / 4); // as in rangeBounds
+  try {
+    const { scan } = await session.piped(
+      { scan: { start: least, end, keysOnly: true, rowLimit: 1, mode: "READ_MODE_SNAPSHOT" } },
+      session.reading({ ...options, timeoutMs }));
+    return scan?.rows.length === 0 && !scan.more;
+  } catch {
+    return false; // The user may lack the permission to read. A write reports all else.
+  }
+}
+
 export async function currentVersion(session: Session, options: CallOptions): Promise<bigint> {
   const answer = await session.unary(KEY_VALUE.CurrentVersion, {}, session.reading(options));
   return BigInt(answer.version);

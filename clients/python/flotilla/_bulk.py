@@ -18,7 +18,8 @@ from .v1 import kv_pb2 as kv
 
 PIECE_ROWS, PIECE_BYTES = 100_000, 64 << 20
 PIECE_WAIT_S = 1.0
-BATCH_ROWS, BATCH_BYTES = 8000, 4 << 20  # enough for a server to take a batch in as a table
+BATCH_ROWS, BATCH_BYTES = 1000, 1 << 20  # others' writes to the range wait while one is applied
+LOAD_ROWS, LOAD_BYTES = 8000, 4 << 20  # for an empty span, where a server takes it in as a table
 WRITES_AT_ONCE = 8
 KEY_BYTES_MAX, VALUE_BYTES_MAX = 4096, 1 << 20
 
@@ -41,12 +42,18 @@ def to_pair(row: Pair) -> tuple[bytes, bytes]:
     return key, value
 
 
-def batches_of(values: dict[bytes, bytes], bounds: list[bytes]) -> list[list[bytes]]:
+def exceeds_a_batch(values: dict[bytes, bytes]) -> bool:
+    return len(values) > BATCH_ROWS or len(values) > 1 and sum(
+        len(key) + len(value) for key, value in values.items()) > BATCH_BYTES
+
+
+def batches_of(values: dict[bytes, bytes], bounds: list[bytes], is_load: bool) -> list[list[bytes]]:
     """The keys of each, in order. None crosses one of the ascending bounds."""
     batches: list[list[bytes]] = []
+    rows_max, bytes_max = (LOAD_ROWS, LOAD_BYTES) if is_load else (BATCH_ROWS, BATCH_BYTES)
     size = rank = 0
     for key in sorted(values):
-        if (not batches or len(batches[-1]) == BATCH_ROWS or size >= BATCH_BYTES
+        if (not batches or len(batches[-1]) == rows_max or size >= bytes_max
                 or rank < len(bounds) and key >= bounds[rank]):
             batches.append([])
             size, rank = 0, bisect.bisect_right(bounds, key)
@@ -64,10 +71,11 @@ class BulkPut:
     writing only removes from the front, and each counter has one writer."""
 
     def __init__(self, write: Callable[..., Awaitable[object]],
-                 bounds: Callable[[bytes, bytes], Awaitable[list[bytes]]]) -> None:
+                 bounds: Callable[[bytes, bytes], Awaitable[list[bytes]]],
+                 is_empty: Callable[[bytes, bytes], Awaitable[bool]]) -> None:
         self.written = 0
         self.has_ended = False
-        self._write, self._bounds = write, bounds
+        self._write, self._bounds, self._is_empty = write, bounds, is_empty
         self._rows: list[tuple[bytes, bytes]] = []  # of the piece, with superseded ones
         self._gathered_bytes = self._removed_bytes = 0  # of all pieces so far
         # This stays in the past while the timer writes, so that gathering stops at the next row.
@@ -143,7 +151,9 @@ class BulkPut:
             self._due_s = time.monotonic() + PIECE_WAIT_S
 
     async def _write_values(self, values: dict[bytes, bytes]) -> None:
-        batches = batches_of(values, await self._bounds(min(values), max(values)))
+        least, greatest = min(values), max(values)
+        is_load = exceeds_a_batch(values) and await self._is_empty(least, greatest)
+        batches = batches_of(values, await self._bounds(least, greatest), is_load)
         failures: list[Error] = []
 
         async def write_stripe(stripe: list[list[bytes]]) -> None:

@@ -288,7 +288,8 @@ class AsyncClient:
     def _bulk_put(self, timeout: float | None) -> bulk.BulkPut:
         return bulk.BulkPut(
             functools.partial(self.write, timeout=timeout),
-            functools.partial(questions.range_bounds, self._session, timeout=timeout))
+            functools.partial(questions.range_bounds, self._session, timeout=timeout),
+            functools.partial(questions.is_known_empty, self._session, timeout=timeout))
 
     async def delete_span(self, prefix: Data | None = None, *, start: Data | None = None,
                           end: Data | None = None, everything: bool = False,

@@ -57,6 +57,20 @@ withClient("a bulk put writes batches that can become tables", async (db, key) =
   assert.equal(new Set((await db.scan(key).toArray()).map((row) => row.version)).size, 1);
 });
 
+withClient("a bulk put writes small batches among live keys", async (db, key) => {
+  for (const [size, batches] of [[1, [1000, 500]], [8192, [128, 72]]]) {
+    const prefix = `${key}${size}/`;
+    const keys = range(batches[0] + batches[1]).map((i) => prefix + (1000 + i));
+    await db.put(keys.at(-1), "the last key counts too");
+    await db.putBulk(keys.map((each) => [each, Buffer.alloc(size)]));
+    const counts = new Map();
+    for await (const { version } of db.scan(prefix)) {
+      counts.set(version, (counts.get(version) ?? 0) + 1);
+    }
+    assert.deepEqual([...counts.values()], batches);
+  }
+});
+
 withClient("a bulk put writes rows while its source waits", async (db, key) => {
   const deadline = Date.now() + 30_000;
   async function* source() {

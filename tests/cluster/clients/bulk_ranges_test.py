@@ -3,6 +3,7 @@
 
 # Takes about 8 s.
 
+import collections
 import os
 import pathlib
 import random
@@ -73,7 +74,9 @@ class ManyRanges(Loading):
                 driver.expect("put_bulk " + " ".join(map("=".join, rows)), "ok 7")
                 self.assertEqual(crossings.so_far(), 0)
                 self.assertLessEqual(dict(rows).items(), self.stored("k").items())
-                self.assertEqual(self.db.get("k0100").version, self.db.get("k0149").version)
+                first, last = self.db.get("k0100"), self.db.get("k0149")
+                assert first and last
+                self.assertEqual(first.version, last.version)
 
     def test_bounds_are_told_a_part_at_a_time(self) -> None:
         self.enterContext(unittest.mock.patch("flotilla._questions.PARTS_MAX", 8))
@@ -144,6 +147,15 @@ class Resuming(Loading):
                              certs_dir=self.c.certs("ada")) as ada:
             ada.put_bulk((key, "bulk") for key, _ in rows)
         self.assertEqual(set(self.stored("blind/").values()), {"bulk"})
+
+    def test_a_user_who_may_not_read_writes_small_batches(self) -> None:
+        self.enterContext(unittest.mock.patch("flotilla._bulk.PIECE_WAIT_S", 600))
+        self.addCleanup(self.db.delete_span, "blind/small/")
+        with flotilla.Client(self.c.router_address, timeout=60,
+                             certs_dir=self.c.certs("ada")) as ada:
+            ada.put_bulk(shuffled("blind/small/", 1500))
+        versions = collections.Counter(row.version for row in self.db.scan("blind/small/"))
+        self.assertEqual(list(versions.values()), [1000, 500])
 
 
 if __name__ == "__main__":

@@ -159,6 +159,15 @@ class Loading(unittest.TestCase):
             versions = collections.Counter(row.version for row in self.db.scan(prefix))
             self.assertEqual(list(versions.values()), batches)
 
+    def test_a_bulk_put_writes_small_batches_among_live_keys(self) -> None:
+        self.enterContext(unittest.mock.patch("flotilla._bulk.PIECE_WAIT_S", 600))
+        for prefix, size, batches in ("used/", 1, [1000, 500]), ("used-size/", 8192, [128, 72]):
+            rows = shuffled(prefix, sum(batches))
+            self.db.put(max(rows)[0], "the last key counts too")
+            self.db.put_bulk((key, bytes(size)) for key, _ in rows)
+            versions = collections.Counter(row.version for row in self.db.scan(prefix))
+            self.assertEqual(list(versions.values()), batches)
+
     def test_rows_are_written_while_the_source_waits(self) -> None:
         def source() -> Iterator[tuple[str, str]]:
             for value in "12":
