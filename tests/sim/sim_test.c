@@ -59,7 +59,7 @@ Test(sim, leaves_no_memory_behind) {
 
 /* In this process, where the leak sanitizer looks on. A scenario that runs nothing passes, too. */
 Test(sim, runs_programs_and_repeats_them) {
-    struct sim_options options = {.seed = 47, .scenario = "contention", .hurt_us = 2000000};
+    struct sim_options options = {.seed = 53, .scenario = "contention", .hurt_us = 2000000};
     struct sim_result result;
     log_set_level(LOG_NONE);
     sim_run(&options, &result);

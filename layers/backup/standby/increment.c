@@ -28,6 +28,7 @@ struct backup_increment {
     /* ---- UNDO ---- */
     struct router_export *export;
     struct decoder page;
+    bool has_lost_history;
     /* The rows of the next call. Without rows, `first` is the key of the next range. */
     struct buf batch, first, last, range_end;
     uint64_t ask_us; /* for the range map */
@@ -96,6 +97,10 @@ static enum backup_read next_to_undo(struct backup_increment *increment,
         if (progress == ROUTER_EXPORT_WAITING) return BACKUP_READ_WAIT;
         if (progress == ROUTER_EXPORT_DONE || (progress == ROUTER_EXPORT_FAILED && result.broken))
             return BACKUP_READ_END;
+        if (progress == ROUTER_EXPORT_FAILED && result.compacted > 0) {
+            increment->has_lost_history = true;
+            return BACKUP_READ_FAILED;
+        }
         if (progress == ROUTER_EXPORT_FAILED) {
             backup_restoring_fail_with(increment->state, STATUS_COMPACTED, result.why);
             return BACKUP_READ_FAILED;
@@ -159,6 +164,15 @@ static void send_everywhere(struct backup_increment *increment) {
     }
 }
 
+/* A rival that has finished the promotion lets the history go, and placement will say so. */
+static enum step after_lost_history(struct backup_standby *standby) {
+    if (standby->has_lost_history)
+        return refuse(standby, STATUS_COMPACTED,
+                      "the history after the standby's moment is no longer retained");
+    standby->has_lost_history = true;
+    return CLOSE;
+}
+
 enum step backup_increment_step(struct backup_standby *standby) {
     static const enum step successors[] = {
         [APPLY] = PUBLISH, [FENCE] = UNDO, [UNDO] = SEAL, [SEAL] = FINISH};
@@ -171,6 +185,7 @@ enum step backup_increment_step(struct backup_standby *standby) {
     if (increment->answers.worst != RANGE_IMPORT_DONE) return step == APPLY ? BEGIN : CLOSE;
     if (!increment->is_sent)
         (step == APPLY || step == UNDO ? send_rows : send_everywhere)(increment);
+    if (increment->has_lost_history) return after_lost_history(standby);
     if (increment->is_sent && increment->sender.count == 0) return successors[step];
     backup_sender_tick(&increment->sender);
     return step;

@@ -78,6 +78,7 @@ struct backup_standby {
     bool is_shut;     /* it has seen that the cluster is closed, and had no data then */
     uint64_t goal_ts; /* a promotion closes the backup only when the standby has this moment */
     uint64_t observed_ts, observe_until_us; /* a later moment by then shows a live primary */
+    bool has_lost_history;                  /* once, while it undid an increment */
     bool has_warned_clients;                /* a drill has begun its pause before it opens */
     struct backup_restore *copy;
     uint64_t restore_id; /* of that copy, until the cluster is a standby */
