@@ -159,14 +159,14 @@ class ExportAndImport(unittest.TestCase):
                             *options)
 
     def test_a_sorted_file_is_written_at_several_places_at_once(self):
-        text = lines("striped/", 9500) + lines("striped/", 3, "again")
-        code, _, err = self.import_in_stripes(text, "--overwrite", stripe_bytes=70000)
+        text = lines("striped/", 76000) + lines("striped/", 3, "again")
+        code, _, err = self.import_in_stripes(text, "--overwrite", stripe_bytes=560000)
         self.assertEqual(code, OK, err)
-        self.assertRegex(err, "3 of 9503 rows had the key(.*\n)*imported 9500 rows")
+        self.assertRegex(err, "3 of 76003 rows had the key(.*\n)*imported 76000 rows")
         found = [json.loads(line)
                  for line in self.good("scan", "--prefix", "striped/", "--json").splitlines()]
-        self.assertEqual([row["value"] for row in found], ["again"] * 3 + ["v"] * 9497)
-        self.assertLess(int(found[5000]["version"]), int(found[2000]["version"]))
+        self.assertEqual([row["value"] for row in found], ["again"] * 3 + ["v"] * 75997)
+        self.assertLess(int(found[40000]["version"]), int(found[16000]["version"]))
 
     def test_stripes_end_before_a_wrong_line(self):
         table = "key,value\n" + "".join(f'table/{i:05},"two\nlines"\n' for i in range(6500))
