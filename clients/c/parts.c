@@ -9,8 +9,6 @@
 
 /* Ranges split as they fill, so their bounds are asked for anew after so many batches. */
 #define BOUNDS_LIFE_BATCHES 256U
-/* A range makes one table at a time, so more loads would only use up their time. */
-#define LOADS_PER_RANGE_MAX 2U
 #define PLAN_BYTES (LIBRARY_BATCH_ROWS / 8 + 1)
 _Static_assert(PLAN_BYTES <= ROUTER_ONCE_RESULT_BYTES_MAX, "a plan is a result");
 _Static_assert(LIBRARY_BATCH_ROWS <= 9999, "the number of a part fits into its suffix");
@@ -263,11 +261,11 @@ static bool sends_load(const struct sending *sending) {
            sending->batch->write.command->op_count > LIBRARY_SMALL_BATCH.rows;
 }
 
-static bool waits_for_loads(const struct sending *first, const struct sending *sending) {
-    uint32_t loads = 0;
+/* A range makes one table at a time, and its other writers wait behind all that it has. */
+static bool waits_for_load(const struct sending *first, const struct sending *sending) {
     for (const struct sending *other = first; other < sending; other++)
-        loads += sends_load(other) && other->rank == sending->rank;
-    return sends_load(sending) && loads >= LOADS_PER_RANGE_MAX;
+        if (sends_load(other) && sends_load(sending) && other->rank == sending->rank) return true;
+    return false;
 }
 
 void library_parts_write(struct library_parts *parts, struct library_batch *batches,
@@ -287,7 +285,7 @@ void library_parts_write(struct library_parts *parts, struct library_batch *batc
         struct round round = {.rows_max = count * LIBRARY_SMALL_BATCH.rows};
         is_over = true;
         for (uint32_t i = 0; i < count; i++) {
-            if (round.count < LIBRARY_WRITES_MAX && !waits_for_loads(all, &all[i]))
+            if (round.count < LIBRARY_WRITES_MAX && !waits_for_load(all, &all[i]))
                 add_step(&round, &all[i]);
             is_over = is_over && all[i].step == STEP_NONE;
         }
