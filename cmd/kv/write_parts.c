@@ -11,7 +11,7 @@
 
 static const char *const notations[] = {[TXN_OPERAND_NONE] = "KEY",
                                         [TXN_OPERAND_VALUE] = "KEY VALUE",
-                                        [TXN_OPERAND_DELTA] = WRITE_PARTS_ADD,
+                                        [TXN_OPERAND_DELTA] = (WRITE_PARTS_ADD),
                                         [TXN_OPERAND_NUMBER] = "KEY N",
                                         [TXN_OPERAND_END] = "START END"};
 
