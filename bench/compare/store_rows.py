@@ -24,7 +24,7 @@ ROWS = {row.name: row for row in (
     Row("gets", "Batches of 100 gets, in rows", Load(READ, "gets", 4), at_least(1.2, 2)),
     Row("import", "Loading shuffled rows: `import` against `COPY`", Load(BULK, "import", 1),
         at_least(0.9, 2)),
-    Row("delete", "Deleting and counting a span: `delete-span` against `DELETE`", Load(BULK, "delete", 1),
-        at_least(1.5, 2)),
+    Row("delete", "Deleting and counting a span: `delete-span` against `DELETE`",
+        Load(BULK, "delete", 1), at_least(1.5, 2)),
     Row("clear", "Clearing a span: `clear` against `DELETE`", Load(CLEARED, "clear", 1),
         at_least(10, 100)))}
