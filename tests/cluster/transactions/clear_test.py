@@ -150,8 +150,9 @@ class Readers(Store):
         keys = self.fill("size/", 10000, bytes(200))
         self.assertGreater(self.db.estimate("size/").rows, len(keys) / 2)
         version = self.db.clear("size/").version
+        self.assertEqual(self.db.count("size/"), 0)  # it waits for locks, unlike an estimate
         estimate = self.db.estimate("size/")
-        self.assertEqual((estimate.rows, estimate.bytes, self.db.count("size/")), (0, 0, 0))
+        self.assertEqual((estimate.rows, estimate.bytes), (0, 0))
         self.assertEqual(self.db.count("size/", at=version - 1), len(keys))
 
 
