@@ -324,7 +324,8 @@ static void admit_write(struct admission *call) {
     call->client->takes_short_keys |= command.short_keys;
     if (!check_disk(call, &command)) return;
     /* A standby must take no step of a transaction, and the bar and the version are settings. */
-    const bool needs_settings = command.part || has_bookkeeping(&command) || txn_ops_have_clear(command.ops, command.op_count);
+    const bool needs_settings = command.part || has_bookkeeping(&command) ||
+                                txn_ops_have_clear(command.ops, command.op_count);
     if (needs_settings && !check_informed(call)) return;
     if (!check_open_for(call, &command) || !check_safeguards(call, &command) ||
         !check_bar(call, &command))

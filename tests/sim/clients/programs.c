@@ -533,7 +533,10 @@ static struct txn_op make_op(const struct serial_step *step, struct arena *arena
 static void do_without_clears(struct serial_txn *txn) {
     for (struct serial_step *step = txn->steps; step < txn->steps + txn->step_count; step++)
         if (step->verb == SERIAL_CLEAR)
-            *step = (struct serial_step){.verb = SERIAL_DELETE, .keys = 1U << step->first, .first = step->first, .last = step->first};
+            *step = (struct serial_step){.verb = SERIAL_DELETE,
+                                         .keys = 1U << step->first,
+                                         .first = step->first,
+                                         .last = step->first};
 }
 
 /* It asks for what clients have seen last, so that it often holds. */

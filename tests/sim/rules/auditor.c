@@ -52,7 +52,9 @@ void sim_auditor_applied(struct sim *sim, struct sim_node *node,
     struct buf begin = {0}, end = {0};
     mvcc_span_bounds(STORAGE_DATA, slice_from_buf(&replica->descriptor.start),
                      slice_from_buf(&replica->descriptor.end), &begin, &end);
-    struct storage_iterator *iterator = mvcc_iterator_new(&(struct mvcc_reader){.engine = node->host.engine}, slice_from_buf(&begin), slice_from_buf(&end));
+    struct storage_iterator *iterator =
+        mvcc_iterator_new(&(struct mvcc_reader){.engine = node->host.engine},
+                          slice_from_buf(&begin), slice_from_buf(&end));
     for (storage_iterator_seek_first(iterator); storage_iterator_valid(iterator);
          storage_iterator_next(iterator)) {
         struct slice key = storage_iterator_key(iterator);

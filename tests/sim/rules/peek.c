@@ -32,8 +32,8 @@ bool sim_rules_peek(const struct sim_node *node, const struct storage_span *span
     if (mvcc_row_is_deletion(slice_from_buf(ret_row))) return true;
     struct storage_clears *clears = storage_clears_of(node->host.engine, NULL);
     const struct slice key = slice_make(ret_key->data, ret_key->len - MVCC_VERSION_BYTES);
-    const uint64_t ts = storage_clears_deletion(
-        clears, key, mvcc_version_of(slice_from_buf(ret_key)), MVCC_TS_MAX);
+    const uint64_t ts =
+        storage_clears_deletion(clears, key, mvcc_version_of(slice_from_buf(ret_key)), MVCC_TS_MAX);
     storage_clears_unref(clears);
     if (ts == 0 || ts > at || !is_written(node->host.engine, key, ts)) return true;
     ret_key->len = key.len;

@@ -2,12 +2,12 @@
 #include "base/log.h"
 #include "range/locks/internal.h"
 #include "router/coordinator/internal.h"
+#include "storage/clears/clears.h"
 #include "storage/mvcc.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
 #include "txn/locks/locks.h"
 #include "txn/locks/part_rows.h"
-#include "storage/clears/clears.h"
 
 bool sim_rules_intervals_locked(const struct sim *sim) {
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
@@ -68,7 +68,8 @@ static struct held held_by(const struct sim_node *node) {
         struct slice rest = storage_iterator_key(rows);
         struct txn_part_row row = {.lock_count = 1};
         struct txn_id id;
-        if (storage_clear_decode(rest, storage_iterator_value(rows), &(struct storage_clear){0})) continue;
+        if (storage_clear_decode(rest, storage_iterator_value(rows), &(struct storage_clear){0}))
+            continue;
         ASSERT(mvcc_decode_key(&rest, &user_key) == STATUS_OK);
         if (txn_part_row_decode_id(rest, &id))
             ASSERT(txn_part_row_decode(storage_iterator_value(rows), &arena, &row) == STATUS_OK);

@@ -8,9 +8,10 @@
 
 static const char *const modes[] = {"write",        "anonymous", "read", "stale",
                                     "serializable", "snapshot",  NULL};
-static const char *const verbs[] = {"get",  "peek",   "fence",  "claim",  "lock",    "save",
-                                    "undo", "exists", "absent", "equals", "version", "unchanged",
-                                    "put",  "delete", "clear", "insert", "add",    "escrow",  NULL};
+static const char *const verbs[] = {"get",     "peek",      "fence",  "claim",  "lock",
+                                    "save",    "undo",      "exists", "absent", "equals",
+                                    "version", "unchanged", "put",    "delete", "clear",
+                                    "insert",  "add",       "escrow", NULL};
 
 /* All keys, from `ts` until the next commit. */
 struct state {
