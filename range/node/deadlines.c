@@ -24,7 +24,7 @@ struct notices {
 
 struct range_deadlines {
     range_deadline_filter_fn *filter; /* NULL: none */
-    pthread_mutex_t lock;             /* of all below */
+    pthread_mutex_t lock; /* of all below */
     struct notices notices;
     struct buf name;
 };
