@@ -136,3 +136,29 @@ Test(txn_clear, reads_like_a_deletion_of_each_key_before_and_after_a_sweep) {
         range_done(&deleted);
     }
 }
+
+static void note_deletion(void *ctx, struct slice key, uint64_t deleted_ts) {
+    *(uint64_t *)ctx = deleted_ts;
+}
+
+/* Otherwise a watch that resumes from before the clear would miss the deletion in silence. */
+Test(txn_clear, a_sweep_tells_of_a_cleared_key_that_was_written_again) {
+    struct build put;
+    struct build clear;
+    range_init(&cleared);
+    build_begin(&put, "");
+    build_put(&put, "a", "1");
+    build_begin(&clear, "");
+    clear.ops[clear.command.op_count++] = txn_clear_op(text("a"), text("b"));
+    cr_assert_eq(range_run(&cleared, &put).result, TXN_DONE);
+    cleared.span.safe_point = range_run(&cleared, &clear).commit_ts;
+    cr_assert_eq(range_run(&cleared, &put).result, TXN_DONE);
+    range_end_round(&cleared);
+    uint64_t deleted_ts = 0;
+    struct txn_sweep sweep = {.on_found = note_deletion, .ctx = &deleted_ts};
+    const struct txn_sweep_work work = {.batch = cleared.batch, .steps_max = COMMANDS};
+    cr_assert_eq(txn_sweep_clears(cleared.engine, &cleared.span, work, &sweep), STATUS_OK);
+    cr_assert_eq(deleted_ts, cleared.span.safe_point);
+    txn_sweep_done(&sweep);
+    range_done(&cleared);
+}

@@ -6,6 +6,7 @@
  * to where it has come. */
 #include "txn/sweep.h"
 
+#include "base/assert.h"
 #include "storage/clears/clears.h"
 #include "storage/short_keys.h"
 
@@ -111,7 +112,9 @@ static enum status sweep_key(struct sweeper *sweeper) {
             : storage_clears_deletion(sweeper->clears, slice_from_buf(&sweeper->key), version,
                                       safe_point + 1);
     sweeper->steps += 1 + row.len / MVCC_STEP_BYTES;
+    ASSERT_CMP(version, <=, safe_point);
     if (cleared_ts > 0) {
+        ASSERT(version < cleared_ts && cleared_ts <= safe_point);
         /* No row tells of this deletion any more, even if the key stays. */
         const enum status status = tell_gone(sweeper, cleared_ts);
         return status == STATUS_OK ? remove_rest_of_key(sweeper) : status;
