@@ -372,7 +372,7 @@ struct storage_fetched *storage_fetched_new(struct storage_engine *engine, size_
         .get = record_get, .get_version = record_get_version, .iterator_new = record_iterator};
     struct storage_fetched *fetched = MEMORY_NEW(struct storage_fetched);
     fetched->recorder.ops = &recorder;
-    fetched->engine = engine;
+    fetched->recorder.viewed = fetched->engine = engine;
     fetched->bytes_max = bytes_max;
     ASSERT(pthread_mutex_init(&fetched->mutex, NULL) == 0);
     return fetched;
@@ -397,7 +397,6 @@ size_t storage_fetched_bytes(const struct storage_fetched *fetched) {
 }
 
 struct storage_engine *storage_fetched_recorder(struct storage_fetched *fetched) {
-    fetched->recorder.viewed = fetched->engine;
     return &fetched->recorder;
 }
 
