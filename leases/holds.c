@@ -263,6 +263,12 @@ static bool adopt_command(struct lease_call *call, struct buf *error) {
             buf_printf(error, "a hold cannot put a key with a lease; use a separate write");
             return false;
         }
+        if (call->request.op == LEASE_HOLD_RESERVE && op->kind == TXN_OP_ADD &&
+            txn_op_has_ttl(op)) {
+            buf_printf(error, "an add of a hold cannot have a ttl, because its give-back would "
+                              "outlive the key; leave out the ttl");
+            return false;
+        }
         op->key = arena_copy(arena, op->key);
         op->value = arena_copy(arena, op->value);
     }
@@ -303,7 +309,7 @@ static bool check_steps(struct lease_call *call, struct lease_steps given, const
     for (uint32_t i = 0; i < steps.op_count; i++) {
         ASSERT(!steps.ops[i].tracked && !steps.ops[i].needs_key); /* no API offers them */
         const struct txn_op_traits *traits = txn_op_traits(steps.ops[i].kind);
-        if (steps.ops[i].ttl_ms > 0) { /* a timer has no room for it */
+        if (txn_op_has_ttl(&steps.ops[i])) { /* a timer has no room for it */
             buf_printf(error, "a step of a hold cannot have a ttl; pass it to the confirmation "
                               "itself");
             return false;

@@ -317,6 +317,7 @@ struct placement_heartbeat_reply {
     uint32_t order_count; /* for ranges that this node leads */
     const struct placement_order *orders;
     struct placement_unfit unfit; /* from cluster version 6 */
+    uint64_t wall_ms;             /* the leader's clock, as far as it believes that */
 };
 
 /* ---- range map ---- */

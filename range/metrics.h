@@ -34,6 +34,11 @@
     X(range_locks, GAUGE, "locks",                                                                 \
       "locks and escrows that transactions hold in this node's replicas")                          \
     X(range_expired_total, COUNTER, "requests", "requests whose deadline passed on this node")     \
+    X(range_keys_expired_total, COUNTER, "keys", "keys that this node has expired as a leader")    \
+    X(range_overdue_waits_total, COUNTER, "requests",                                              \
+      "requests that waited because a key was overdue; expiry is behind")                          \
+    X(range_deadline_searches_total, COUNTER, "searches",                                          \
+      "searches of a range for keys that expire")                                                  \
     X(range_unknown_total, COUNTER, "requests", "writes answered with an unknown outcome")         \
     X(range_entries_proposed_total, COUNTER, "entries", "log entries proposed")                    \
     X(range_commands_proposed_total, COUNTER, "commands", "commands proposed")                     \

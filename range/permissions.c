@@ -82,7 +82,7 @@ static bool is_entry(struct slice key) {
 }
 
 bool range_op_expires(const struct txn_op *op) {
-    return op->ttl_ms > 0 || (op->tracked && op->lease != 0);
+    return op->ttl_ms > 0 || op->deadline_ms > 0 || (op->tracked && op->lease != 0);
 }
 
 bool range_op_appends(const struct txn_op *op) {

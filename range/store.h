@@ -118,6 +118,7 @@ struct range_store_config {
     uint32_t apply_round_commands; /* that are applied with one write of effects; 0: the most there
                                     * may be (RANGE_APPLY_ROUND_COMMANDS). Tests apply fewer. */
     uint32_t load_bytes_min;       /* 0: TXN_LOAD_BYTES_MIN. Tests make tables of less. */
+    uint32_t expiring_bytes;       /* of a worker's index of deadlines; 0: by `queue_bytes` */
     uint32_t gather_apply_bytes;   /* that a follower may leave for a later tick to apply */
     uint32_t log_work_min;         /* work that a range's log is always given; 0: as much as pays
                                     * (RANGE_LOG_WORK_MIN). Tests keep it shallow. */
@@ -286,6 +287,9 @@ struct cluster_settings range_store_settings(const struct range_store *store);
  * are only the node's flags, and its phase reads as an open primary's, so whatever forgets, splits
  * or ends something by them waits. The cluster version may be known earlier. */
 void range_store_set_informed(struct range_store *store);
+/* Placement's clock showed `wall_ms` at most `age_us` ago; 0: it has not said. One thread at a
+ * time. Until the first call, no key expires. */
+void range_store_hear_time(struct range_store *store, uint64_t wall_ms, uint64_t age_us);
 bool range_store_is_informed(const struct range_store *store);
 /* For a request that needs it. UNAVAILABLE appends a sentence to `error`. */
 enum status range_store_check_informed(const struct range_store *store,

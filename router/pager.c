@@ -39,7 +39,8 @@ static void keep_page(struct router_pager *pager, const struct router_reply *rep
     for (uint32_t i = 0; i < reply->row_count; i++)
         rows[i] = (struct range_row){.key = arena_copy(arena, reply->rows[i].key),
                                      .value = arena_copy(arena, reply->rows[i].value),
-                                     .version = reply->rows[i].version};
+                                     .version = reply->rows[i].version,
+                                     .meta = reply->rows[i].meta};
     pager->page = (struct router_reply){
         .row_count = reply->row_count, .rows = rows, .more = reply->more, .as_of = reply->as_of};
     if (reply->more) pager->page.resume = arena_copy(arena, reply->resume);

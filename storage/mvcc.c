@@ -181,6 +181,16 @@ void mvcc_put_tracked(struct storage_batch *batch, struct slice user_key, uint64
     buf_done(&head);
 }
 
+void mvcc_put_with_deadline(struct storage_batch *batch, struct slice user_key,
+                            const struct mvcc_version *version) {
+    struct buf head = {0};
+    ASSERT(version->meta.deadline_ms > 0 && !mvcc_meta_is_set(&version->meta));
+    encode_u8(&head, version->kind == MVCC_PUT ? EXPIRING_PUT : MVCC_DELETE);
+    encode_varint(&head, version->meta.deadline_ms);
+    put_row(batch, user_key, version->commit_ts, slice_from_buf(&head), version->value);
+    buf_done(&head);
+}
+
 void mvcc_delete(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts) {
     struct version_key key;
     version_key_init(&key, user_key, commit_ts);

@@ -5,6 +5,9 @@
  *                                                           or  3 ‖ length of the note (varint) ‖
  *                                                               note ‖ value        put with a note
  *                                                           or  4 ‖ row_meta.h ‖ value  tracked put
+ *                                                           or  5 ‖ deadline (varint) ‖ value
+ *                                                                                 put that expires
+ *                                                           or  2 ‖ deadline (varint)       expiry
  *   lock:  enc(user key) ‖ which lock                         →  lock record (txn/)
  *   meta:  0x01 ‖ enc(user key) ‖ tag ‖ request id             →  request record (txn/)
  *          0x00 ‖ ...                                          →  node-local records (range/)
@@ -47,6 +50,18 @@
 
 enum mvcc_kind { MVCC_PUT = 1, MVCC_DELETE = 2 };
 
+struct mvcc_version {
+    uint64_t commit_ts;
+    enum mvcc_kind kind;
+    struct slice value;    /* borrowed as the function says */
+    struct mvcc_meta meta; /* as it is stored */
+};
+
+/* When the key will expire; 0: it will not, or it has no value. */
+static inline uint64_t mvcc_deadline_ms(const struct mvcc_version *version) {
+    return version->kind == MVCC_PUT ? version->meta.deadline_ms : 0;
+}
+
 void mvcc_encode_key(struct buf *out, struct slice user_key); /* appends enc(user key) */
 /* Reads one enc(...) off the front; replaces `ret_user_key`. CORRUPTION. */
 enum status mvcc_decode_key(struct slice *in_out, struct buf *ret_user_key) MUST_CHECK;
@@ -68,6 +83,10 @@ void mvcc_put_noted(struct storage_batch *batch, struct slice user_key, uint64_t
                     struct slice note, struct slice value);
 void mvcc_put_tracked(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts,
                       const struct mvcc_meta *meta, struct slice value);
+/* A put with that deadline, or the deletion that the deadline has caused. Since cluster version 11.
+ */
+void mvcc_put_with_deadline(struct storage_batch *batch, struct slice user_key,
+                            const struct mvcc_version *version);
 void mvcc_delete(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts);
 
 /* Of raw rows, for who rewrites tables (forget.h): the commit timestamp in a data key; whether a
@@ -91,13 +110,6 @@ bool mvcc_expiring_record(struct slice meta_key, struct slice value,
 /* The date in a transaction's id, in whole milliseconds. MVCC_TS_MAX: it has none. */
 void mvcc_date_transaction(uint8_t id[MVCC_TRANSACTION_ID_BYTES], uint64_t ts);
 uint64_t mvcc_transaction_date(const uint8_t id[MVCC_TRANSACTION_ID_BYTES]);
-
-struct mvcc_version {
-    uint64_t commit_ts;
-    enum mvcc_kind kind;
-    struct slice value;    /* borrowed as the function says */
-    struct mvcc_meta meta; /* as it is stored */
-};
 
 /* Of a raw data row, from which it borrows. It leaves `commit_ts` alone. CORRUPTION. */
 enum status mvcc_decode_row(struct slice row, struct mvcc_version *ret_version) MUST_CHECK;

@@ -9,6 +9,7 @@
 /* Puts with a note or with `meta`, in their rows; readers see an MVCC_PUT. */
 #define NOTED_PUT 3u
 #define TRACKED_PUT 4u
+#define EXPIRING_PUT 5U
 
 /* enc: an escaped zero and the terminator, and the terminator's successor, which nothing encodes
  * to. */
@@ -38,9 +39,13 @@ static inline enum status decode_row(struct slice record, struct mvcc_version *v
     uint8_t kind = decode_u8(&in);
     struct slice note = kind == NOTED_PUT ? decode_bytes(&in) : SLICE_EMPTY;
     version->meta = kind == TRACKED_PUT ? mvcc_meta_decode(&in) : (struct mvcc_meta){0};
+    if (kind == EXPIRING_PUT || (kind == MVCC_DELETE && decoder_left(&in) > 0)) {
+        version->meta.deadline_ms = decode_varint(&in);
+        if (version->meta.deadline_ms == 0) in.failed = true;
+    }
     if (in.failed) return STATUS_CORRUPTION;
     version->value = slice_make(in.at, (size_t)(in.end - in.at));
-    version->kind = kind == NOTED_PUT || kind == TRACKED_PUT ? MVCC_PUT : (enum mvcc_kind)kind;
+    version->kind = kind >= NOTED_PUT && kind <= EXPIRING_PUT ? MVCC_PUT : (enum mvcc_kind)kind;
     *ret_note = note;
     if (version->kind == MVCC_DELETE)
         return version->value.len == 0 ? STATUS_OK : STATUS_CORRUPTION;

@@ -1,4 +1,5 @@
-/* What a tracked row has beside its value (mvcc.h). etcd's API and leases are built on it. */
+/* What a row has beside its value (mvcc.h): a deadline, or the three fields of a tracked row, on
+ * which etcd's API and leases are built. */
 #ifndef FLOTILLA_STORAGE_ROW_META_H
 #define FLOTILLA_STORAGE_ROW_META_H
 
@@ -10,6 +11,9 @@ struct mvcc_meta {
     uint64_t create_ts; /* of the first put since the key was absent, or of the last plain write */
     uint64_t count;     /* of the puts since then, that one included: etcd's `version` */
     int64_t lease;      /* 0: none */
+    /* In milliseconds since 1970; 0: none. A deletion has one if it is the key's expiry. It is no
+     * part of the bytes below. */
+    uint64_t deadline_ms;
 };
 
 /* Of a put at `commit_ts`. A plain row reads as newly created. */

@@ -45,7 +45,7 @@ allowed_for() {
 # that orchestrate include the state of others. Headers directly in range/ and in protocol/ are
 # everybody's, but a router includes only protocol/ and the limits.
 range_order="protocol formats lanes eraser core apply node inbox caches disk requests stats snapshot
-    peers locks renewals read compare size gc import split_merge admin replica repair worker"
+    peers locks renewals expiring read compare size gc import split_merge admin replica repair worker"
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
 declare -A orders=([router]="claims admission core coordinator expiring once watching . interactive"

@@ -21,9 +21,13 @@
  *   operation  kind u8 ‖ key (varint length, bytes) ‖ by kind:
  *     PUT, INSERT      value (varint length, bytes)
  *     tracked PUT      lease zigzag ‖ value. Its kind is 6; from cluster version 10, an INSERT's 13
- *     with a ttl       ttl_ms varint ‖ value. The kind of a PUT is 14, of an INSERT 15. No log has
- *                      these, but fingerprints and digests do
- *     DELETE           nothing. With `has_value` its kind is 12, since cluster version 10
+ *     with a ttl       ttl_ms varint ‖ value. The kind of a PUT is 14, of an INSERT 15. Logs have
+ *                      these since cluster version 11
+ *     with more        ttl_ms varint ‖ deadline_ms varint ‖ keeps_ttl u8 ‖ the kind that it would
+ *                      have without these u8 ‖ as for that kind. Its own kind is 18. Since cluster
+ *                      version 11
+ *     DELETE           nothing. With `has_value` its kind is 12, since cluster version 10.
+ *                      With `if_due` it is 17, since version 11
  *     ADD              delta, minimum, maximum: zigzag varints. With `escrow` its kind is 5.
  *                      With `needs_key` it is 7, and with both 8
  *     ADD with options options u8 (ops/ops.h) ‖ delta, minimum, maximum (number.h) ‖ with a
@@ -108,6 +112,8 @@
 #define OP_INSERT_TRACKED 13U
 #define OP_PUT_WITH_TTL 14U
 #define OP_INSERT_WITH_TTL 15U
+#define OP_DELETE_IF_DUE 17U
+#define OP_WITH_DEADLINE 18U
 #define OP_FLAG_SCOPE 0x80U
 #define OP_FLAG_BOOKKEEPING 0x40U
 #define OP_FLAG_CONSENT 0x20U
@@ -165,8 +171,9 @@ static uint8_t encoded_kind(const struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
     if (op->tracked && traits->operand == TXN_OPERAND_VALUE)
         return traits->inserts ? OP_INSERT_TRACKED : OP_PUT_TRACKED;
-    if (op->ttl_ms > 0 && traits->operand == TXN_OPERAND_VALUE)
+    if (op->ttl_ms > 0 && !txn_op_needs_deadlines(op))
         return traits->inserts ? OP_INSERT_WITH_TTL : OP_PUT_WITH_TTL;
+    if (op->if_due && op->kind == TXN_OP_DELETE) return OP_DELETE_IF_DUE;
     if (op->has_value && op->kind == TXN_OP_DELETE) return OP_DELETE_OF_VALUE;
     if (txn_op_has_add_options(op) && traits->adds) return OP_ADD_WITH_OPTIONS;
     if (op->needs_key && traits->adds) return op->escrow ? OP_ADD_ESCROW_TO_KEY : OP_ADD_TO_KEY;
@@ -175,10 +182,17 @@ static uint8_t encoded_kind(const struct txn_op *op) {
 
 static void encode_op(struct buf *out, const struct txn_op *op, bool short_keys) {
     uint8_t kind = encoded_kind(op);
-    encode_u8(out, kind | (op->is_scope ? OP_FLAG_SCOPE : 0) |
+    const bool has_deadline = txn_op_needs_deadlines(op);
+    encode_u8(out, (has_deadline ? OP_WITH_DEADLINE : kind) | (op->is_scope ? OP_FLAG_SCOPE : 0) |
                        (op->is_bookkeeping ? OP_FLAG_BOOKKEEPING : 0) |
                        (op->has_consent ? OP_FLAG_CONSENT : 0));
     encode_key(out, op->key, short_keys);
+    if (has_deadline) {
+        encode_varint(out, op->ttl_ms);
+        encode_varint(out, op->deadline_ms);
+        encode_u8(out, op->keeps_ttl);
+        encode_u8(out, kind);
+    }
     if (kind == OP_PUT_TRACKED || kind == OP_INSERT_TRACKED) encode_zigzag(out, op->lease);
     if (kind == OP_PUT_WITH_TTL || kind == OP_INSERT_WITH_TTL) encode_varint(out, op->ttl_ms);
     if (kind == OP_ADD_WITH_OPTIONS) txn_add_options_encode(out, op);
@@ -343,6 +357,18 @@ static void decode_variant(struct decoder *in, uint8_t kind, struct txn_op *op) 
     }
 }
 
+/* Returns the kind that follows. */
+static __attribute__((noinline)) uint8_t decode_deadline(struct decoder *in, struct txn_op *op) {
+    op->ttl_ms = decode_varint(in);
+    op->deadline_ms = decode_varint(in);
+    const uint8_t keeps_ttl = decode_u8(in);
+    const uint8_t kind = decode_u8(in);
+    op->keeps_ttl = keeps_ttl;
+    op->kind = (enum txn_op_kind)kind;
+    if (keeps_ttl > 1) in->failed = true;
+    return kind;
+}
+
 static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op *op) {
     uint8_t first = decode_u8(in);
     uint8_t kind = first & (uint8_t) ~(OP_FLAG_SCOPE | OP_FLAG_BOOKKEEPING | OP_FLAG_CONSENT);
@@ -351,11 +377,16 @@ static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op
                           .is_bookkeeping = first & OP_FLAG_BOOKKEEPING,
                           .has_consent = first & OP_FLAG_CONSENT};
     op->key = decode_key(in, keys);
+    const bool has_deadline = kind == OP_WITH_DEADLINE;
+    if (has_deadline) kind = decode_deadline(in, op);
     op->has_value = kind == OP_DELETE_OF_VALUE;
-    if (op->has_value)
+    op->if_due = kind == OP_DELETE_IF_DUE;
+    if (op->has_value || op->if_due)
         op->kind = TXN_OP_DELETE;
     else if (kind > TXN_OP_ADD)
         decode_variant(in, kind, op);
+    if (has_deadline && (!txn_op_needs_deadlines(op) || encoded_kind(op) != kind))
+        in->failed = true;
     txn_operand_decode(in, op);
 }
 

@@ -148,6 +148,7 @@ struct txn_outcome {
     enum txn_result result;
     bool replayed;      /* answered from the request record: an earlier attempt had decided */
     bool other_attempt; /* replayed, and index and numbers may be of another command (attempt.h) */
+    bool is_overdue; /* LOCKED by keys that have to expire first (ttl/overdue.h); never encoded */
     /* DONE: version of everything written. Refused by a COMPARE guard: a read at this timestamp
      * shows what the guard saw. */
     uint64_t commit_ts;
@@ -233,6 +234,11 @@ static inline uint64_t txn_command_first_ts(const struct txn_command *command) {
 
 static inline bool txn_part_is_of_group(const struct txn_part *part) {
     return part->members > 0 || part->decision.len > 0;
+}
+
+/* Whether it is a leader's command that deletes keys which are due (ttl/overdue.h). */
+static inline bool txn_command_expires_keys(const struct txn_command *command) {
+    return command->op_count > 0 && command->ops->if_due;
 }
 
 static inline bool txn_command_is_attempt(const struct txn_command *command) {

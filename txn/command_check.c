@@ -118,12 +118,21 @@ static enum status check_add(const struct part *part, const struct txn_op *add, 
 
 static enum status check_ttl(const struct part *part, const struct txn_op *op, struct buf *error) {
     const char *wrong = NULL;
-    if (txn_op_traits(op->kind)->operand != TXN_OPERAND_VALUE)
-        wrong = "only a put or an insert can have a ttl; a counter cannot expire";
-    else if (op->tracked)
+    const struct txn_op_traits *traits = txn_op_traits(op->kind);
+    if (traits->operand != TXN_OPERAND_VALUE && !traits->computes)
+        wrong = "a deletion takes no ttl";
+    else if (op->journal)
+        wrong = "a counter with a journal cannot expire; leave out the ttl";
+    else if (op->tracked || txn_key_is_reserved(op->key))
         wrong = "give either a ttl or a lease";
-    else if (op->ttl_ms < TXN_TTL_MS_MIN || op->ttl_ms > TXN_TTL_MS_MAX)
+    else if (op->ttl_ms > 0 && op->deadline_ms > 0)
+        wrong = "give either a ttl or a time at which the key expires";
+    else if (op->ttl_ms > 0 && (op->ttl_ms < TXN_TTL_MS_MIN || op->ttl_ms > TXN_TTL_MS_MAX))
         wrong = "a time to live must be from 1 to 9,000,000,000 seconds";
+    else if (op->deadline_ms > 0 &&
+             (op->deadline_ms < TXN_DEADLINE_MS_MIN || op->deadline_ms > TXN_DEADLINE_MS_MAX))
+        wrong = "a key can expire in the years 2001 to 3084; give the time in milliseconds since "
+                "1970";
     if (!wrong) return STATUS_OK;
     name_part(error, part);
     buf_printf(error, "%s", wrong);
@@ -153,7 +162,7 @@ static enum status check_op(const struct txn_op *op, uint32_t index, bool reserv
                             struct buf *error) {
     struct part part = {.what = "operation", .index = index, .key = op->key, .reserved = reserved};
     enum status status = check_key(&part, "key", op->key, error);
-    if (status == STATUS_OK && op->ttl_ms > 0) status = check_ttl(&part, op, error);
+    if (status == STATUS_OK && txn_op_has_ttl(op)) status = check_ttl(&part, op, error);
     if (status != STATUS_OK) return status;
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
     if (op->tracked && traits->operand != TXN_OPERAND_VALUE) {
@@ -278,7 +287,8 @@ static uint64_t command_bytes(const struct txn_command *command, bool short_keys
         if (operand == TXN_OPERAND_END) bytes += bytes_bytes(op->value) + varint_bytes(op->as_of);
         if (operand == TXN_OPERAND_NUMBER) bytes += zigzag_bytes(op->number);
         if (op->tracked) bytes += zigzag_bytes(op->lease);
-        if (op->ttl_ms > 0) bytes += varint_bytes(op->ttl_ms);
+        if (txn_op_has_ttl(op)) bytes += varint_bytes(op->ttl_ms);
+        if (txn_op_needs_deadlines(op)) bytes += varint_bytes(op->deadline_ms) + 2;
         if (operand == TXN_OPERAND_DELTA) bytes += add_bytes(op);
     }
     return bytes;
@@ -344,6 +354,17 @@ static enum status check_clears(const struct txn_command *command, struct buf *e
     return error->len > error_len ? STATUS_INVALID : STATUS_OK;
 }
 
+static enum status check_expiry(const struct txn_command *command, struct buf *error) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        count += command->ops[i].if_due;
+    if (count == 0 || (count == command->op_count && command->guard_count == 0 && !command->part &&
+                       command->request_id.len == 0))
+        return STATUS_OK;
+    buf_printf(error, "a command that expires keys can do nothing else");
+    return STATUS_INVALID;
+}
+
 enum status txn_command_check(const struct txn_command *command, struct buf *error) {
     enum status status = check_counts(command, error);
     if (status == STATUS_OK) status = check_scope(command, error);
@@ -353,6 +374,7 @@ enum status txn_command_check(const struct txn_command *command, struct buf *err
     for (uint32_t i = 0; status == STATUS_OK && i < command->op_count; i++)
         status = check_op(&command->ops[i], i, command->reserved, error);
     if (status == STATUS_OK) status = check_clears(command, error);
+    if (status == STATUS_OK) status = check_expiry(command, error);
     if (status != STATUS_OK) return status;
     uint64_t bytes = txn_command_long_bytes(command);
     if (bytes > TXN_COMMAND_BYTES_MAX) {

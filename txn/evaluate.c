@@ -5,7 +5,7 @@
  *   2. A request record that is still live: its outcome is the answer, or, for a different command
  *      under the same id, a refusal that leaves the record alone. (Attempts differ: attempt.h.)
  *   3. A key that a transaction over several ranges has locked: nothing is evaluated, nor recorded;
- *      whoever asked tries again.
+ *      whoever asked tries again. Likewise for a key that has to expire first (ttl/overdue.h).
  *   4. Guards, in order; the first that does not hold refuses. Only here may a command have to wait
  *      for a walk (version_guards.h), so a copy or a locked command never begins one.
  *   5. Operations, in order, staged in the overlay; the first that cannot be done refuses. Guards
@@ -23,6 +23,7 @@
 #include "txn/journal/journal.h"
 #include "txn/load.h"
 #include "txn/locks/escrow.h"
+#include "txn/ttl/overdue.h"
 
 struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks *locks,
                                 struct txn_cache *cache) {
@@ -193,10 +194,14 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
         outcome.result = TXN_REFUSED_WRONG_RANGE;
         goto out;
     }
+    if (txn_command_expires_keys(command)) {
+        status = txn_overdue_expire(&eval);
+        goto out;
+    }
     if (!span->unlocked && has_locks(apply)) txn_evaluation_meet_locks(&eval);
     if (outcome.result == TXN_LOCKED) goto out;
     if (!txn_load_commit(&eval)) status = decide(&eval);
-    if (outcome.result == TXN_LOCKED) goto out; /* by escrows that may go either way */
+    if (outcome.result == TXN_LOCKED) goto out; /* by overdue keys, or by undecided escrows */
     if (status == STATUS_OK && idempotent && !txn_refusal_is_unrecorded(command, &outcome))
         txn_evaluation_remember(&eval, txn_marks_record_plain(command));
 out:

@@ -13,6 +13,7 @@
 #include "txn/command.h"
 #include "txn/expiry.h"
 #include "txn/rules.h"
+#include "txn/ttl/lifetime.h"
 
 struct txn_apply;
 struct txn_cache;
@@ -72,6 +73,8 @@ void txn_apply_forget(struct txn_apply *apply);
 struct txn_observer {
     /* The key has got a version. That of a transaction is older than the command that writes it. */
     void (*wrote)(void *ctx, struct slice key, const struct mvcc_version *version);
+    /* The key was to expire, and stays as it is. */
+    void (*spared)(void *ctx, struct slice key, const struct mvcc_version *newest);
     /* The key has gained or lost a lock that may become a version. */
     void (*lock_changed)(void *ctx, struct slice key);
     /* That lock also stands for the head of the key's journal at `ts` (journal/entry.h). */
@@ -108,6 +111,8 @@ struct txn_span {
     uint64_t horizon_ts;
     bool unlocked;          /* the caller knows that it has no locks: none is looked for */
     struct txn_rules rules; /* of the entry */
+    struct txn_clock clock; /* likewise */
+    bool has_deadlines;     /* false: none of its keys has one */
     const struct txn_observer *observer; /* NULL: none */
     void *observer_ctx;
     /* Where a walk that is not over waits for other threads (intervals/walk.h), and the view that

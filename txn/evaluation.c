@@ -10,6 +10,7 @@
 #include "txn/locks/fence.h"
 #include "txn/locks/span_locks.h"
 #include "txn/status_probe.h"
+#include "txn/ttl/overdue.h"
 #include "txn/version_guards.h"
 
 static void refuse(struct txn_evaluation *eval, enum txn_result result, uint32_t index) {
@@ -133,17 +134,25 @@ add_in_escrow(const struct txn_evaluation *eval, const struct txn_op *op, struct
     return txn_escrow_judge(eval->span, &open, op, value);
 }
 
+static struct txn_lifetime lifetime_of(const struct txn_evaluation *eval, const struct txn_op *op) {
+    return txn_lifetime_of(op, eval->span->clock, eval->command->commit_ts);
+}
+
+/* `keeps`: the key has a value, and the operation keeps what ends that. */
 static void stage_value(struct txn_evaluation *eval, uint32_t index, struct txn_overlay_key *key,
-                        const struct txn_value *value) {
+                        const struct txn_value *value, bool keeps) {
     const struct txn_op *op = &eval->command->ops[index];
     struct txn_overlay *overlay = &eval->apply->overlay;
     struct txn_outcome *outcome = eval->outcome;
+    const struct txn_lifetime lifetime = keeps ? txn_overlay_lifetime(key) : lifetime_of(eval, op);
+    const int64_t kept_lease = keeps ? txn_overlay_lease(key) : 0;
     if (value->is_number)
         txn_overlay_stage_number(overlay, key, value->number);
-    else if (op->tracked)
-        txn_overlay_stage_tracked(overlay, key, value->bytes, op->lease);
     else
         txn_overlay_stage(overlay, key, value->exists ? MVCC_PUT : MVCC_DELETE, value->bytes);
+    if (op->tracked || kept_lease != 0)
+        txn_overlay_stage_tracked(overlay, key, key->staged_value, keeps ? kept_lease : op->lease);
+    key->staged_lifetime = lifetime;
     if (op->journal) txn_journal_stage(overlay, key, op->delta, value->number, op->value);
     if (!txn_op_has_result(op)) return;
     if (!outcome->numbers) /* with room for whatever follows */
@@ -164,6 +173,7 @@ static inline __attribute__((always_inline)) enum status evaluate_op(struct txn_
     if (is_cleared && op->kind == TXN_OP_DELETE) return STATUS_OK;
     if (txn_op_is_blind_put(op)) {
         txn_overlay_stage(overlay, key, MVCC_PUT, op->value);
+        key->staged_lifetime = lifetime_of(eval, op);
         return STATUS_OK;
     }
     if (txn_deletes_blind(eval->command, op)) {
@@ -174,6 +184,7 @@ static inline __attribute__((always_inline)) enum status evaluate_op(struct txn_
     if (!look_at(eval, key, eval->command->guard_count + index, &status)) return status;
     struct txn_value value = {0};
     if (!is_cleared) value.exists = txn_overlay_value(key, &value.bytes);
+    const bool keeps = op->keeps_ttl && value.exists;
     bool in_escrow = eval->escrows && eval->escrows[index];
     enum txn_result result = TXN_DONE;
     if (op->journal) status = txn_journal_judge(eval, key, &result);
@@ -185,7 +196,7 @@ static inline __attribute__((always_inline)) enum status evaluate_op(struct txn_
     else if (result != TXN_DONE)
         refuse(eval, txn_evaluation_result(eval, result, &value), index);
     else if (!in_escrow)
-        stage_value(eval, index, key, &value);
+        stage_value(eval, index, key, &value, keeps);
     if (op->kind == TXN_OP_ADD && !key->staged) txn_overlay_cache(overlay, key);
     if (result == TXN_REFUSED_BOUND) eval->outcome->number = value.number;
     return STATUS_OK;
@@ -211,7 +222,8 @@ static uint32_t base_steps(const struct txn_command *command) {
 }
 
 enum status txn_evaluation_stage(struct txn_evaluation *eval) {
-    enum status status = STATUS_OK;
+    enum status status = txn_overdue_meet(eval);
+    if (status != STATUS_OK || eval->outcome->is_overdue) return status;
     /* Guards and operations are paid for at once: what costs more, costs it on top. */
     if (spend(eval, base_steps(eval->command), 0)) status = evaluate_guards(eval);
     if (status == STATUS_OK && eval->outcome->result == TXN_DONE) status = evaluate_ops(eval);

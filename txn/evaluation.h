@@ -73,6 +73,14 @@ static inline enum txn_result txn_evaluation_result(const struct txn_evaluation 
     return is_unread ? TXN_REFUSED_NOT_A_NUMBER : result;
 }
 
+/* Of a lock that the command turns into a version of `commit_ts`. */
+static inline uint64_t txn_evaluation_deadline(const struct txn_evaluation *eval,
+                                               struct txn_lifetime lifetime, uint64_t commit_ts) {
+    return txn_deadline_at_release(
+        lifetime,
+        (struct txn_release_time){commit_ts, eval->command->commit_ts, eval->span->clock});
+}
+
 /* What a lock has as `request`. */
 static inline uint64_t txn_request_hash(struct slice request_id) {
     return checksum64(request_id) | 1;

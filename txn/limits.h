@@ -9,6 +9,9 @@
 #define TXN_VALUE_BYTES_MAX (1024u * 1024u)
 #define TXN_TTL_MS_MIN 1000U /* of an operation */
 #define TXN_TTL_MS_MAX UINT64_C(9000000000000)
+/* Of an absolute deadline. A time in seconds or microseconds lies outside, and is refused. */
+#define TXN_DEADLINE_MS_MIN UINT64_C(1000000000000)
+#define TXN_DEADLINE_MS_MAX (UINT64_C(1) << 45)
 /* Of a tracked put and a COMPARE guard: what etcd takes. */
 #define TXN_TRACKED_VALUE_BYTES_MAX (1536u * 1024u)
 #define TXN_REQUEST_ID_BYTES_MAX 64u

@@ -20,7 +20,7 @@ bool txn_is_load(const struct txn_span *span, const struct txn_command *command)
     size_t bytes = 0;
     for (const struct txn_op *op = command->ops; op < command->ops + command->op_count; op++) {
         if ((op->kind != TXN_OP_PUT && op->kind != TXN_OP_INSERT) || op->tracked || op->is_scope ||
-            txn_key_is_reserved(op->key) ||
+            txn_op_has_ttl(op) || txn_key_is_reserved(op->key) ||
             (op > command->ops && slice_compare(op[-1].key, op->key) >= 0))
             return false;
         bytes += op->key.len + op->value.len;

@@ -28,6 +28,7 @@ txn_sources = files(
   'overlay.c',
   'pins.c',
   'refusal_name.c',
+  'ttl/overdue.c',
   'request_query.c',
   'request_record.c',
   'reserved/keys.c',

@@ -74,7 +74,8 @@ _Static_assert(BORROWING_SHARD_BYTES / 2 * (2 + LOAN_STEPS_MAX) <= SHARD_BYTES_M
 bool txn_cached_from(const struct mvcc_version *version, struct txn_cached *ret_cached) {
     const struct slice value = version->value;
     const bool is_deletion = version->kind != MVCC_PUT && version->commit_ts > 0;
-    if (is_deletion || value.len > TXN_CACHE_VALUE_BYTES_MAX || mvcc_meta_is_set(&version->meta))
+    if (is_deletion || value.len > TXN_CACHE_VALUE_BYTES_MAX || mvcc_meta_is_set(&version->meta) ||
+        version->meta.deadline_ms > 0)
         return false;
     *ret_cached =
         (struct txn_cached){.commit_ts = version->commit_ts, .value_len = (uint8_t)value.len};

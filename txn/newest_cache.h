@@ -35,8 +35,8 @@ struct txn_cached {
     uint8_t value[TXN_CACHE_VALUE_BYTES_MAX];
 };
 
-/* False: the version is large or tracked, or is a deletion, which a sweep may remove unnoticed. A
- * key without versions is MVCC_DELETE at timestamp 0. */
+/* False: the version is large, tracked or expiring, or is a deletion, which a sweep may remove
+ * unnoticed. A key without versions is MVCC_DELETE at timestamp 0. */
 bool txn_cached_from(const struct mvcc_version *version, struct txn_cached *ret_cached);
 
 /* It takes memory as it fills, up to `bytes_max`; 0: the default. A small share of that is the

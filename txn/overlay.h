@@ -33,9 +33,10 @@ struct txn_overlay_key {
     bool is_cached;             /* the cache was seen to have what the round has read */
     uint32_t generation;        /* of the span that has named it last */
     enum mvcc_kind staged_kind;
-    struct slice staged_value;                         /* the command's, or staged_text */
-    struct slice staged_note;                          /* empty: none */
-    struct mvcc_meta staged_meta;                      /* zeros: a plain row */
+    struct slice staged_value;           /* the command's, or staged_text */
+    struct slice staged_note;            /* empty: none */
+    struct mvcc_meta staged_meta;        /* zeros: a plain row */
+    struct txn_lifetime staged_lifetime; /* of a deletion: the deadline that it follows */
     uint8_t staged_text[TXN_AMOUNT_TEXT_BYTES_MAX];    /* a sum */
     uint8_t small_value[TXN_AMOUNT_TEXT_BYTES_MAX];    /* newest.value, when it fits */
     struct txn_staged_entry *first_entry, *last_entry; /* journal/journal.c; NULL: none is first */
@@ -126,6 +127,9 @@ void txn_overlay_know_clear_head(struct txn_overlay *overlay, struct txn_overlay
 /* The value that the command at hand sees: staged, else newest. False when there is none. The key
  * must be known or staged. */
 bool txn_overlay_value(const struct txn_overlay_key *key, struct slice *ret_value);
+/* Likewise, of a key that has a value: what ends it. */
+struct txn_lifetime txn_overlay_lifetime(const struct txn_overlay_key *key);
+int64_t txn_overlay_lease(const struct txn_overlay_key *key);
 
 /* The value is borrowed until commit or drop. */
 void txn_overlay_stage(struct txn_overlay *overlay, struct txn_overlay_key *key,
@@ -137,7 +141,8 @@ void txn_overlay_stage_blind_delete(struct txn_overlay *overlay, struct txn_over
 void txn_overlay_stage_tracked(struct txn_overlay *overlay, struct txn_overlay_key *key,
                                struct slice value, int64_t lease);
 /* Whether the staged write of the key would be the first version that it ever had; the note goes
- * into that version's row (storage/mvcc.h). False for a tracked row, which has no room for one. */
+ * into that version's row (storage/mvcc.h). False for a tracked or expiring row, which has no room
+ * for one. */
 bool txn_overlay_is_birth(const struct txn_overlay_key *key);
 void txn_overlay_stage_note(struct txn_overlay_key *key, struct slice note);
 void txn_overlay_stage_number(struct txn_overlay *overlay, struct txn_overlay_key *key,

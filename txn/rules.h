@@ -4,7 +4,7 @@
  * never goes, and its version never changes. New entries need none of them. Each has a stored
  * cluster that fails without it (tests/releases/README.md).
  *
- * Four rules follow from the cluster version that an entry states; they are below. Four are older
+ * Five rules follow from the cluster version that an entry states; they are below. Four are older
  * than that statement, so each command has them in its format (command.h):
  *
  *   rule              of entries before
@@ -31,6 +31,8 @@ struct txn_rules {
     /* Guards on versions cost steps for the keys and values that they cover (limits.h), and their
      * refusal names no key. */
     bool charges_guards;
+    /* An import has no rows with a deadline, and leaves the range's `has_deadlines` alone. */
+    bool imports_no_deadlines;
 };
 
 /* Of an entry that states this cluster version; 0: it states none. */
@@ -40,6 +42,7 @@ static inline struct txn_rules txn_rules_of(uint32_t cluster_version) {
         .small_members = cluster_version < 8,
         .journals_follow_deletions = cluster_version < 9,
         .charges_guards = cluster_version < 10,
+        .imports_no_deadlines = cluster_version < 11,
     };
 }
 

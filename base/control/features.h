@@ -30,7 +30,8 @@
     X(COMPARED_OPERATIONS, 11, "records that hold a repeat to its first operations") \
     X(HELD_SNAPSHOTS, 11, "held snapshots")                                          \
     X(BATCH_PARTS, 11, "batch gets without a timestamp from placement")              \
-    X(CLEARS, 11, "clears and loads of spans")
+    X(CLEARS, 11, "clears and loads of spans")                                       \
+    X(DEADLINES, 11, "kept and absolute deadlines, and counters that expire")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };

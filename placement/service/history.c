@@ -93,6 +93,7 @@ void placement_driver_tell_history(struct placement_driver *driver,
     node->restore_phase = request->restore_phase;
     node->stored_phase = request->stored_phase;
     reply->permitted_ts = history->permitted_ts;
+    reply->wall_ms = placement_driver_wall_ms(driver);
     reply->phase = placement_history_phase(history);
     reply->role_copy = role_copy(driver);
     note_copied_holds(&driver->state, node, reply);

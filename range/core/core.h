@@ -23,9 +23,10 @@ struct range_replica;
 
 /* What the disk pool reads for (disk/disk.h). */
 enum range_disk_purpose {
-    RANGE_DISK_APPLY, /* the rows that the next entries look at */
-    RANGE_DISK_LOG,   /* entries that the Raft core has to send or to hand out */
-    RANGE_DISK_SWEEP, /* the search for deleted keys */
+    RANGE_DISK_APPLY,     /* the rows that the next entries look at */
+    RANGE_DISK_LOG,       /* entries that the Raft core has to send or to hand out */
+    RANGE_DISK_SWEEP,     /* the search for deleted keys */
+    RANGE_DISK_DEADLINES, /* the search for keys that expire */
     RANGE_DISK_CLIENT,
 };
 
@@ -100,6 +101,7 @@ struct range_store {
         bar_until_us; /* RANGE_MAINTAIN_BAR_BOOKKEEPING; a floor of 0: none */
     struct range_beats *beats;
     struct range_fitness *fitness;
+    struct range_time_of_day *time_of_day;
     struct range_deadlines *deadlines;
     struct range_cache_loan *cache_loan;
     struct range_passes *passes;
@@ -211,6 +213,7 @@ struct range_worker {
     struct range_worker_outbox *outbox;       /* peers/ */
     struct range_worker_liveness *liveness;
     struct range_worker_lock_waits *lock_waits; /* locks/ */
+    struct range_worker_expiring *expiring;     /* expiring/ */
     struct range_worker_reads *reads;           /* read/ */
     struct range_worker_effects *effects;
     struct range_worker_watches *watches;
@@ -301,6 +304,7 @@ struct range_replica {
     struct range_replica_waking *waking;
     struct range_replica_lock_waits *lock_waits; /* locks/ */
     struct range_replica_renewals *renewals;     /* renewals/ */
+    struct range_replica_expiring *expiring;     /* expiring/ */
     struct range_replica_reads *reads;           /* read/ */
     struct range_replica_effects *effects;
     struct range_replica_watches *watches;

@@ -6,6 +6,7 @@
 
 #define CLUSTER_VERSION_OFFSET 2U
 #define FIRST_STATED_CLUSTER_VERSION 8U
+#define CLOCK_OFFSET_MS_MAX (INT64_C(1) << 48)
 
 void range_entry_begin(struct buf *out, enum range_entry_kind kind, uint32_t cluster_version) {
     cluster_version = max_u64(cluster_version, CLUSTER_VERSION_OLDEST);
@@ -25,6 +26,24 @@ size_t range_entry_add(struct buf *out, struct slice command) {
     ASSERT(command.len > 0);
     encode_bytes(out, command);
     return out->len - command.len;
+}
+
+void range_entry_add_clock(struct buf *out, struct txn_clock clock) {
+    if (clock.least_ms == 0 && clock.most_ms == 0) return;
+    encode_zigzag(out, clock.least_ms);
+    encode_zigzag(out, clock.most_ms);
+}
+
+static bool is_offset(int64_t ms) {
+    return ms >= -CLOCK_OFFSET_MS_MAX && ms <= CLOCK_OFFSET_MS_MAX;
+}
+
+static void decode_clock(struct decoder *in, struct txn_clock *clock) {
+    clock->least_ms = decode_zigzag(in);
+    clock->most_ms = decode_zigzag(in);
+    if ((clock->least_ms == 0 && clock->most_ms == 0) || !is_offset(clock->least_ms) ||
+        !is_offset(clock->most_ms))
+        in->failed = true;
 }
 
 enum status range_entry_open(struct slice bytes, enum range_entry_kind *ret_kind,
@@ -61,6 +80,7 @@ enum status range_entry_decode(struct slice body, struct range_entry *ret_entry)
     for (uint64_t i = 0; i < count && !in.failed; i++) {
         if (decode_bytes(&in).len == 0) return STATUS_CORRUPTION;
     }
+    if (!in.failed && decoder_left(&in) > 0) decode_clock(&in, &entry.clock);
     if (!decoder_finished(&in)) return STATUS_CORRUPTION;
     *ret_entry = entry;
     return STATUS_OK;

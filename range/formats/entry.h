@@ -3,8 +3,10 @@
  *
  *   entry    := version u8 (1) ‖ kind u8 ‖ body                           only read
  *             | version u8 (2) ‖ kind u8 ‖ cluster version u8 ‖ body      since cluster version 8
- *   commands := span_version varint ‖ count varint ‖ command*             body of kind 1
+ *   commands := span_version varint ‖ count varint ‖ command* ‖ [clock]   body of kind 1
  *   command  := length varint ‖ encoded txn_command, stamped
+ *   clock    := least_ms zigzag ‖ most_ms zigzag; not both 0                since cluster version
+ * 11
  *
  * The bodies of the other kinds, admin commands, are laid out where each is applied
  * (entry_kinds.c).
@@ -22,6 +24,7 @@
 #include "base/control/features.h"
 #include "base/status.h"
 #include "txn/rules.h"
+#include "txn/ttl/lifetime.h"
 
 #define RANGE_ENTRY_VERSION 1u
 #define RANGE_ENTRY_VERSION_WITH_CLUSTER 2U
@@ -36,13 +39,14 @@ enum range_entry_kind {
     RANGE_ENTRY_ABSORB = 6,
     RANGE_ENTRY_MERGE_END = 7, /* rolled back */
     RANGE_ENTRY_THAW = 8,
-    RANGE_ENTRY_CHECKSUM = 9,     /* checksum.c */
-    RANGE_ENTRY_RAISE_EPOCH = 10, /* unsafe_recovery.c */
-    RANGE_ENTRY_VERDICT = 11,     /* verdict.h */
-    RANGE_ENTRY_EXPIRY = 12,      /* expiry.c */
-    RANGE_ENTRY_IMPORT = 13,      /* import.c */
-    RANGE_ENTRY_INCREMENT = 14,   /* increment.c; from cluster version 7 on */
-    RANGE_ENTRY_COHESION = 15,    /* cohesion.c; from cluster version 9 on */
+    RANGE_ENTRY_CHECKSUM = 9,      /* checksum.c */
+    RANGE_ENTRY_RAISE_EPOCH = 10,  /* unsafe_recovery.c */
+    RANGE_ENTRY_VERDICT = 11,      /* verdict.h */
+    RANGE_ENTRY_EXPIRY = 12,       /* expiry.c */
+    RANGE_ENTRY_IMPORT = 13,       /* import.c */
+    RANGE_ENTRY_INCREMENT = 14,    /* increment.c; from cluster version 7 on */
+    RANGE_ENTRY_COHESION = 15,     /* cohesion.c; from cluster version 9 on */
+    RANGE_ENTRY_NO_DEADLINES = 16, /* expiring/mark.c; from cluster version 11 on */
     RANGE_ENTRY_KIND_COUNT,
 };
 
@@ -50,6 +54,7 @@ enum range_entry_kind {
 struct range_entry {
     uint64_t span_version;
     uint32_t count;
+    struct txn_clock clock;
     struct decoder commands; /* for range_entry_next; borrows from the entry */
 };
 
@@ -60,6 +65,8 @@ void range_entry_begin(struct buf *out, enum range_entry_kind kind, uint32_t clu
 void range_entry_begin_commands(struct buf *out, uint64_t span_version, uint32_t count);
 /* Appends one command and returns where its encoded bytes begin in `out`, for the stamp. */
 size_t range_entry_add(struct buf *out, struct slice command);
+/* Behind the last command. */
+void range_entry_add_clock(struct buf *out, struct txn_clock clock);
 
 /* What is in the entry; the body borrows from it. UNSUPPORTED: written by a newer version;
  * CORRUPTION. */

@@ -10,6 +10,7 @@
 #define HAS_HISTORY 128U
 #define IS_COHESIVE 256U
 #define HAS_ODD_NODE 512U
+#define HAS_DEADLINES 1024U
 
 static uint64_t mask_of(const struct range_state *state) {
     bool compared = state->compared.at_ms > 0 || state->compared.damaged_ms > 0;
@@ -19,7 +20,8 @@ static uint64_t mask_of(const struct range_state *state) {
            (state->freeze.left_id > 0 ? HAS_FREEZE : 0) | (state->swept > 0 ? HAS_SWEPT : 0) |
            (compared ? HAS_COMPARED : 0) | (expiry ? HAS_EXPIRY : 0) |
            (state->forgotten.kept ? HAS_FORGOTTEN : 0) | (state->history_ts > 0 ? HAS_HISTORY : 0) |
-           (state->cohesive ? IS_COHESIVE : 0) | (state->compared.odd_node > 0 ? HAS_ODD_NODE : 0);
+           (state->cohesive ? IS_COHESIVE : 0) | (state->compared.odd_node > 0 ? HAS_ODD_NODE : 0) |
+           (state->has_deadlines ? HAS_DEADLINES : 0);
 }
 
 bool range_state_is_empty(const struct range_state *state) {
@@ -30,6 +32,7 @@ struct range_state range_state_inherited(const struct range_state *state) {
     return (struct range_state){.safe_point = state->safe_point,
                                 .swept = state->swept,
                                 .cohesive = state->cohesive,
+                                .has_deadlines = state->has_deadlines,
                                 .history_ts = state->history_ts,
                                 .expiry = state->expiry,
                                 .compared = state->compared,
@@ -127,6 +130,7 @@ enum status range_state_decode(struct decoder *in, struct range_state *ret_state
     if (mask & HAS_FORGOTTEN) range_forgotten_decode(in, &state.forgotten);
     if (mask & HAS_HISTORY) state.history_ts = decode_u64(in);
     state.cohesive = (mask & IS_COHESIVE) != 0;
+    state.has_deadlines = (mask & HAS_DEADLINES) != 0;
     if (mask & HAS_ODD_NODE) state.compared.odd_node = decode_varint(in);
     sound = sound && (state.compared.damaged_ms != 0 || state.compared.odd_node == 0);
     sound = sound && state.swept <= state.safe_point;

@@ -17,6 +17,7 @@
  *     bit 7   history_ts u64 (from cluster version 7 on)
  *     bit 8   cohesive; no bytes (from cluster version 9 on)
  *     bit 9   the odd node of `compared` varint (from cluster version 11 on)
+ *     bit 10  has_deadlines; no bytes (likewise)
  *
  * A field that is zero has no bit and costs nothing; a state without any is not written at all. */
 #ifndef FLOTILLA_RANGE_STATE_H
@@ -61,6 +62,7 @@ struct range_state {
     struct txn_expiry expiry; /* who joins two ranges keeps the greater bounds */
     /* A split would part most of its writes (cohesion.c). A merge keeps it if either has it. */
     bool cohesive;
+    bool has_deadlines; /* false: none of its keys has one (expiring/mark.c) */
     struct range_merge merge;
     struct range_freeze freeze;
     struct range_compared compared;

@@ -9,6 +9,7 @@
 #include "range/import/internal.h"
 
 #include "base/numbers.h"
+#include "range/expiring/expiring.h"
 #include "range/gc/gc.h"
 #include "range/read/read.h"
 #include "range/size/size.h"
@@ -78,6 +79,7 @@ void range_import_apply(struct range_replica *replica, const struct raft_entry *
     } else if (reply.as_of == RANGE_IMPORT_DONE && !is_sealed) {
         if (has_rows && !range_import_store_rows(replica, entry, &import)) return;
         take(replica, &import);
+        if (has_rows) range_expiring_imported(replica, entry);
         if (!import.table.number && !import.claimant)
             reply.as_of = txn_expiry_after(state->expiry, import.begun_ts).requests;
     }

@@ -8,6 +8,7 @@
  * 3. No read sees the rows before placement has raised the moment above them (read/read_at.c). */
 #include "range/import/internal.h"
 
+#include "range/expiring/expiring.h"
 #include "range/gc/gc.h"
 #include "range/read/read.h"
 #include "range/size/size.h"
@@ -65,5 +66,6 @@ void range_increment_apply(struct range_replica *replica, const struct raft_entr
         reply.as_of = RANGE_IMPORT_TAKEN;
     else
         take(replica, &increment);
+    if (increment.rows.len > 0) range_expiring_imported(replica, entry);
     range_admin_answer(replica, entry->id, &reply);
 }

@@ -34,6 +34,7 @@ static const struct range_row *read_lock(const struct range_replica *replica, st
     uint64_t commit_ts = commit_ts_of(worker->lock_waits, &lock->id);
     bool puts = lock->kind == TXN_LOCK_PUT;
     if (commit_ts < lock->ts || commit_ts > at) return NULL;
+    if (lock->lifetime.deadline_ms > 0) return NULL; /* only the release settles it */
     if (puts ? !txn_locks_fetch_value(worker->locks, &worker->arena, lock)
              : lock->kind != TXN_LOCK_DELETE)
         return NULL;

@@ -92,6 +92,8 @@ uint64_t range_locks_bytes(const struct range_store *store);
 
 /* Takes a pending GET with a claim, which is in no list; answers it now or later. */
 void range_update_locks_claim(struct range_pending *pending, const struct range_request *request);
+/* Since when a transaction has held the key's lock for update; UINT64_MAX: none holds it. */
+uint64_t range_update_locks_held_since_us(const struct range_replica *replica, struct slice key);
 /* Takes a pending command, which is in no list: it is proposed, now or later, or refused as LOCKED.
  */
 void range_update_locks_write(struct range_pending *pending, const struct txn_command *command);

@@ -389,6 +389,11 @@ static const struct claim *find_obstacle(const struct range_replica *replica,
     return NULL;
 }
 
+uint64_t range_update_locks_held_since_us(const struct range_replica *replica, struct slice key) {
+    const struct txn_wait_queue *queue = txn_wait_find(&replica->lock_waits->claims, key);
+    return queue && excludes_writes(holder_of(queue)) ? holder_of(queue)->granted_us : UINT64_MAX;
+}
+
 void range_update_locks_write(struct range_pending *pending, const struct txn_command *command) {
     const struct claim *holder = find_obstacle(pending->replica, command);
     pending->state = holder ? RANGE_PENDING_LOCKED_COMMAND : RANGE_PENDING_WAITING;

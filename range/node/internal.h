@@ -93,4 +93,13 @@ struct range_spans {
     struct idmap by_range;
 };
 
+/* ---- time_of_day.c ---- */
+
+/* Only the thread that hears placement writes it. */
+struct range_time_of_day {
+    _Atomic bool is_known;
+    _Atomic int64_t least_us, most_us; /* what the time of day is ahead of the steady clock */
+    uint64_t heard_us;
+};
+
 #endif

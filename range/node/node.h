@@ -187,4 +187,12 @@ bool range_unsafe_recovery_history_ts(struct range_worker *worker, uint64_t *ret
 bool range_unsafe_recovery_keeps(const struct range_replica *replica,
                                  const struct range_descriptor *newer);
 
+/* ---- time_of_day.c. Any thread. ---- */
+
+/* The time of day was no earlier when the steady clock showed `at_us`. 0: it is not known yet. */
+uint64_t range_time_least_ms(const struct range_store *store, uint64_t at_us);
+/* For an entry that begins with this timestamp, which was asked for at `asked_us`. */
+struct txn_clock range_time_of_entry(const struct range_worker *worker, uint64_t ts,
+                                     uint64_t asked_us);
+
 #endif

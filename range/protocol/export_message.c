@@ -12,10 +12,19 @@ int range_export_row_compare(const struct range_export_row *a, const struct rang
     return order != 0 ? order : (a->ts < b->ts) - (a->ts > b->ts);
 }
 
+uint64_t range_export_row_deadline_ms(const struct range_export_row *row) {
+    struct decoder in = decoder_make(row->value);
+    if (row->kind != RANGE_EXPORT_EXPIRING && row->kind != RANGE_EXPORT_DELETION) return 0;
+    const uint64_t deadline_ms = decode_varint(&in);
+    return in.failed ? 0 : deadline_ms;
+}
+
 bool range_export_row_user_value(const struct range_export_row *row, struct slice *ret_value) {
     struct decoder in = decoder_make(row->value);
     if (row->kind == RANGE_EXPORT_TRACKED)
         (void)mvcc_meta_decode(&in); /* it is skipped */
+    else if (row->kind == RANGE_EXPORT_EXPIRING)
+        in.failed = decode_varint(&in) == 0 || in.failed;
     else if (row->kind != RANGE_EXPORT_PUT)
         return false;
     if (in.failed) return false;

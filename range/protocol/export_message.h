@@ -18,8 +18,9 @@
  * like puts. A put with a note is exported as a plain put and a record. */
 #define RANGE_EXPORT_RECORD 0U
 #define RANGE_EXPORT_PUT 1U
-#define RANGE_EXPORT_DELETION 2U
-#define RANGE_EXPORT_TRACKED 4U /* its `value` begins with the meta (storage/row_meta.h) */
+#define RANGE_EXPORT_DELETION 2U /* the `value` of an expiry is the deadline, a varint */
+#define RANGE_EXPORT_TRACKED 4U  /* its `value` begins with the meta (storage/row_meta.h) */
+#define RANGE_EXPORT_EXPIRING 5U /* it begins with the deadline; since cluster version 11 */
 
 /* A version of a key, or a request record that lies with the key. It is stored as
  *   version, in `data`:  enc(key) ‖ ~ts        →  kind ‖ value
@@ -43,7 +44,9 @@ static inline bool range_export_row_same_slot(const struct range_export_row *a,
     return slice_equal(a->key, b->key) && slice_equal(a->id, b->id);
 }
 
-/* What a reader sees of a put, plain or tracked. False: it is neither, or it is damaged. */
+/* That of a put, or the one that has caused a deletion; 0: none. */
+uint64_t range_export_row_deadline_ms(const struct range_export_row *row);
+/* What a reader sees of a put of any kind. False: it is none, or it is damaged. */
 bool range_export_row_user_value(const struct range_export_row *row, struct slice *ret_value);
 
 void range_export_row_encode(struct buf *out, const struct range_export_row *row);

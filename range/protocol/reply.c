@@ -33,7 +33,8 @@
  *
  * A reply to GET or SCAN repeats the request's options with_meta and count_only behind its kind,
  * which then has bit 6. With the first, each version above 0 is followed by the row's meta
- * (storage/row_meta.h). With the second, count varint comes before row_count.
+ * (storage/row_meta.h). With the second, count varint comes before row_count. If any row has a
+ * deadline, option bit 3 is set, and each version above 0 is followed by that as a varint, or by 0.
  *
  * Bit 7 of the code says that the body is folded
  * (txn/reserved/short_form.h). A node folds replies only to a session that has sent a folded
@@ -46,6 +47,7 @@
 
 #define CODE_SHORT_KEYS 0x80U
 #define REPLY_MORE 1U
+#define OPTION_DEADLINES 8U
 /* As `until` of a compacted answer. */
 #define UNTIL_BROKEN 1U
 #define WATCH_COMPACTED 1U
@@ -66,13 +68,21 @@ static void reserve_rows(struct buf *frame, const struct range_reply *reply) {
     buf_reserve(frame, bytes);
 }
 
+static bool has_deadlines(const struct range_reply *reply) {
+    for (uint32_t i = 0; i < reply->row_count; i++)
+        if (reply->rows[i].meta.deadline_ms > 0) return true;
+    return false;
+}
+
 static void encode_rows(struct buf *frame, const struct range_reply *reply) {
     bool scan = reply->kind == RANGE_SCAN;
     reserve_rows(frame, reply);
-    if (reply->with_meta || reply->count_only) {
+    const bool with_deadlines = has_deadlines(reply);
+    if (reply->with_meta || reply->count_only || with_deadlines) {
         frame->data[frame->len - 1] |= KIND_HAS_OPTIONS;
         encode_u8(frame, (reply->with_meta ? OPTION_META : 0) |
-                             (reply->count_only ? OPTION_COUNT_ONLY : 0));
+                             (reply->count_only ? OPTION_COUNT_ONLY : 0) |
+                             (with_deadlines ? OPTION_DEADLINES : 0));
     }
     if (scan) encode_u8(frame, reply->more ? REPLY_MORE : 0);
     if (scan && reply->more) encode_bytes(frame, reply->resume);
@@ -83,6 +93,7 @@ static void encode_rows(struct buf *frame, const struct range_reply *reply) {
         if (scan) encode_bytes(frame, row->key);
         encode_varint(frame, row->version);
         if (reply->with_meta && row->version > 0) mvcc_meta_encode(frame, &row->meta);
+        if (with_deadlines && row->version > 0) encode_varint(frame, row->meta.deadline_ms);
         if (scan || row->version > 0) encode_bytes(frame, row->value);
     }
     if (reply->dated) encode_varint(frame, reply->as_of);
@@ -200,13 +211,15 @@ void range_reply_encode(struct buf *frame, const struct range_reply *reply) {
     case RANGE_REPLY_NO_RANGE:
     case RANGE_REPLY_TIMEOUT:
     case RANGE_REPLY_UNKNOWN:
+    case RANGE_REPLY_AGAIN:
         break;
     }
     if (reply->short_keys) fold_reply(frame, body_at);
     call_end(frame, length_at);
 }
 
-static void decode_rows(struct decoder *in, struct arena *arena, struct range_reply *reply) {
+static void decode_rows(struct decoder *in, struct arena *arena, bool with_deadlines,
+                        struct range_reply *reply) {
     bool scan = reply->kind == RANGE_SCAN;
     if (scan) {
         uint8_t flags = decode_u8(in);
@@ -226,8 +239,10 @@ static void decode_rows(struct decoder *in, struct arena *arena, struct range_re
         if (scan) row->key = decode_bytes(in);
         row->version = decode_varint(in);
         if (reply->with_meta && row->version > 0) row->meta = mvcc_meta_decode(in);
+        if (with_deadlines && row->version > 0) row->meta.deadline_ms = decode_varint(in);
         if (scan || row->version > 0) row->value = decode_bytes(in);
     }
+    if (with_deadlines && !has_deadlines(reply)) in->failed = true;
     reply->dated = !in->failed && decoder_left(in) > 0;
     if (reply->dated) reply->as_of = decode_varint(in);
     reply->is_part = !scan && !in->failed && decoder_left(in) > 0;
@@ -284,23 +299,24 @@ static void decode_watch_reply(struct decoder *in, struct arena *arena, struct r
     reply->watch = watch;
 }
 
-static void decode_reply_options(struct decoder *in, struct range_reply *reply) {
+static uint8_t decode_reply_options(struct decoder *in, struct range_reply *reply) {
     reply->kind &= ~KIND_HAS_OPTIONS;
     bool has_rows = reply->kind == RANGE_GET || reply->kind == RANGE_SCAN;
-    uint8_t options =
-        decode_options(in, has_rows ? options_allowed(reply->kind) & ~OPTION_RESERVED : 0);
+    uint8_t options = decode_options(
+        in, has_rows ? (options_allowed(reply->kind) & ~OPTION_RESERVED) | OPTION_DEADLINES : 0);
     reply->with_meta = options & OPTION_META;
     reply->count_only = options & OPTION_COUNT_ONLY;
+    return options;
 }
 
 static enum status decode_result(struct decoder *in, struct arena *arena,
                                  struct range_descriptor *storage, struct range_reply *reply) {
     reply->kind = (enum range_request_kind)decode_u8(in);
-    if (reply->kind & KIND_HAS_OPTIONS) decode_reply_options(in, reply);
+    const uint8_t options = reply->kind & KIND_HAS_OPTIONS ? decode_reply_options(in, reply) : 0;
     switch (reply->kind) {
     case RANGE_GET:
     case RANGE_SCAN:
-        decode_rows(in, arena, reply);
+        decode_rows(in, arena, options & OPTION_DEADLINES, reply);
         return STATUS_OK;
     case RANGE_WRITE:
         return txn_outcome_decode(in, arena, &reply->outcome);
@@ -384,6 +400,7 @@ static enum status decode_reply_body(struct decoder *in, struct arena *arena,
     case RANGE_REPLY_NO_RANGE:
     case RANGE_REPLY_TIMEOUT:
     case RANGE_REPLY_UNKNOWN:
+    case RANGE_REPLY_AGAIN:
         return STATUS_OK;
     }
     return STATUS_CORRUPTION;

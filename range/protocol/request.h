@@ -31,7 +31,7 @@
  * asks for the rest.
  *
  * A row counts its key, its value and RANGE_ROW_BYTES for what the public messages put around them
- * (23 bytes at most), so that a message made of it stays below RANGE_REPLY_BYTES_MAX: a gRPC
+ * (32 bytes at most), so that a message made of it stays below RANGE_REPLY_BYTES_MAX: a gRPC
  * client takes 4 MiB unless it is told otherwise. */
 #define RANGE_GET_KEYS_MAX 10000u
 #define RANGE_SCAN_ROWS_MAX 10000u
@@ -100,6 +100,7 @@ struct range_request {
      * which timestamps its rows hold. Since cluster version 11. */
     bool is_part;
     uint64_t issued_ts; /* within a node: the newest timestamp that it knew when the request came */
+    bool was_at_now;    /* likewise: `at` has been made for this read */
     /* The body is folded, and the router takes folded replies. */
     bool short_keys;
     /* WRITE: its sender has locked for update what it writes, so it waits for no such lock. */
@@ -161,6 +162,9 @@ enum range_reply_code {
      * that may not see locks. */
     RANGE_REPLY_LOCKED = 9,
     RANGE_REPLY_DENIED = 10, /* text says which permission the user lacks; nothing was proposed */
+    /* The request has met a key that was overdue, and has changed nothing. It is to be sent again
+     * at once. Since cluster version 11. */
+    RANGE_REPLY_AGAIN = 11,
 };
 
 /* How far a replica is, as its leader knows. */
@@ -185,7 +189,7 @@ struct range_row {
     struct slice key; /* SCAN; in GET the asked key's position is the row's position */
     struct slice value;
     uint64_t version;      /* commit timestamp; 0: absent (GET) */
-    struct mvcc_meta meta; /* if it was asked for; zeros: absent */
+    struct mvcc_meta meta; /* the deadline; the rest if it was asked for; zeros: absent */
     uint64_t absent_ts;    /* within a node: an absent key has been so since then */
 };
 
@@ -228,6 +232,10 @@ struct range_reply {
      * to `as_of`. That may be none. */
     bool is_part;
     uint64_t since_ts;
+    /* Within a node: it is to show the present, and so no key that is overdue. A count has the row
+     * with the first deadline, without its value, or NULL. */
+    bool is_current;
+    const struct range_row *first_to_expire;
     struct txn_outcome outcome; /* WRITE */
     /* DESCRIBE: of a leader that may have been followed by another meanwhile. What is done about it
      * names the descriptor's epoch, and is refused if that is not the present one. */

@@ -3,6 +3,7 @@
 #define DELETED 1u
 #define HAS_META 2u
 #define HAS_PREVIOUS_META 4u
+#define HAS_DEADLINE 8U
 #define BYTES_AROUND 64u
 
 void range_watch_position_encode(struct buf *out, const struct range_watch_position *position) {
@@ -29,13 +30,15 @@ void range_events_encode(struct buf *out, const struct range_event *events, uint
         encode_varint(out, event->version);
         uint8_t flags = (event->deleted ? DELETED : 0) |
                         (mvcc_meta_is_set(&event->meta) ? HAS_META : 0) |
-                        (mvcc_meta_is_set(&event->previous_meta) ? HAS_PREVIOUS_META : 0);
+                        (mvcc_meta_is_set(&event->previous_meta) ? HAS_PREVIOUS_META : 0) |
+                        (event->deadline_ms > 0 ? HAS_DEADLINE : 0);
         encode_u8(out, flags);
         if (!event->deleted) encode_bytes(out, event->value);
         encode_varint(out, event->previous_version);
         encode_bytes(out, event->previous_value);
         if (flags & HAS_META) mvcc_meta_encode(out, &event->meta);
         if (flags & HAS_PREVIOUS_META) mvcc_meta_encode(out, &event->previous_meta);
+        if (flags & HAS_DEADLINE) encode_varint(out, event->deadline_ms);
     }
 }
 
@@ -51,13 +54,15 @@ void range_events_decode(struct decoder *in, struct arena *arena,
         events[i] = (struct range_event){.key = decode_bytes(in)};
         events[i].version = decode_varint(in);
         uint8_t flags = decode_u8(in);
-        if (flags > (DELETED | HAS_META | HAS_PREVIOUS_META)) in->failed = true;
+        if (flags > (DELETED | HAS_META | HAS_PREVIOUS_META | HAS_DEADLINE)) in->failed = true;
         events[i].deleted = flags & DELETED;
         if (!events[i].deleted) events[i].value = decode_bytes(in);
         events[i].previous_version = decode_varint(in);
         events[i].previous_value = decode_bytes(in);
         if (flags & HAS_META) events[i].meta = mvcc_meta_decode(in);
         if (flags & HAS_PREVIOUS_META) events[i].previous_meta = mvcc_meta_decode(in);
+        if (flags & HAS_DEADLINE) events[i].deadline_ms = decode_varint(in);
+        if ((flags & HAS_DEADLINE) && events[i].deadline_ms == 0) in->failed = true;
     }
     *ret_events = events;
     *ret_count = (uint32_t)count;

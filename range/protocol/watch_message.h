@@ -7,7 +7,7 @@
  *   position  after varint ‖ until varint ‖ key ‖ key_after varint, the last two only when until >
  * 0 event     key ‖ version varint ‖ flags u8 (bit 0 deleted) ‖ value, unless deleted ‖
  *             previous_version varint ‖ previous_value ‖ meta, with bit 1 of the flags ‖
- *             previous_meta, with bit 2
+ *             previous_meta, with bit 2 ‖ deadline varint, with bit 3
  *   (keys and values: varint length, bytes) */
 #ifndef FLOTILLA_RANGE_WATCH_MESSAGE_H
 #define FLOTILLA_RANGE_WATCH_MESSAGE_H
@@ -43,6 +43,7 @@ struct range_event {
     struct slice previous_value; /* where it was asked for, and was not a deletion */
     /* If they were asked for. Zeros: a deletion; before it, the key was absent. */
     struct mvcc_meta meta, previous_meta;
+    uint64_t deadline_ms; /* of the value; or the one that has caused this deletion; 0: none */
 };
 
 struct range_watch_question {

@@ -20,6 +20,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "range/deadlines.h"
+#include "range/expiring/expiring.h"
 #include "range/read/permit.h"
 #include "range/renewals/renewals.h"
 #include "txn/evaluate.h"
@@ -115,7 +116,12 @@ static void on_version(void *ctx, struct slice key, const struct mvcc_version *v
                              commit_ts);
     range_watch_wake_key(ctx, key);
     range_renewals_key_changed(ctx, key);
+    range_expiring_written(ctx, key, version);
     note(ctx, key, SLICE_EMPTY, commit_ts);
+}
+
+static void on_spared(void *ctx, struct slice key, const struct mvcc_version *newest) {
+    range_expiring_spared(ctx, key, newest);
 }
 
 static void on_request_record(void *ctx, struct slice key, struct slice id, uint64_t ts) {
@@ -155,6 +161,7 @@ static struct slice first_written(void *ctx, const struct txn_guard *guard, uint
 
 void range_effects_observe(struct range_replica *replica, struct txn_span *span) {
     static const struct txn_observer observer = {.wrote = on_version,
+                                                 .spared = on_spared,
                                                  .lock_changed = on_lock,
                                                  .head_changed = on_head,
                                                  .span_changed = on_span,

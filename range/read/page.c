@@ -70,10 +70,20 @@ void range_page_end(const struct range_page *page) {
     reply->more = reply->resume.len > 0;
 }
 
+static void note_deadline(struct range_page *page, struct slice key, uint64_t deadline_ms) {
+    const struct range_row *known = page->reply->first_to_expire;
+    if (deadline_ms == 0 || (known && known->meta.deadline_ms <= deadline_ms)) return;
+    struct range_row *first = arena_alloc(page->arena, sizeof(*first));
+    *first =
+        (struct range_row){.key = arena_copy(page->arena, key), .meta.deadline_ms = deadline_ms};
+    page->reply->first_to_expire = first;
+}
+
 static bool add_version(void *ctx, struct slice key, const struct mvcc_version *version) {
     struct range_page *page = ctx;
     if (page->reply->count_only) {
         page->reply->count++;
+        if (page->reply->is_current) note_deadline(page, key, version->meta.deadline_ms);
         return true;
     }
     const struct range_row row = {.key = key,

@@ -1,13 +1,14 @@
 /* Reads that are answered by the thread that brings them, under their leader's permit (permit.h).
  *
  * It answers only what the worker would answer at once, from the same table. Anything else goes to
- * the worker unchanged: a miss, a lock, a write in flight, and every refusal. So the thread waits
- * for no disk and no turn, at most for the mutex of the range's locks. It does as much for a frame
- * as a worker does for one read. */
+ * the worker unchanged: a miss, a lock, a write in flight, an overdue key, and every refusal. So
+ * the thread waits for no disk and no turn, at most for the mutex of the range's locks. It does as
+ * much for a frame as a worker does for one read. */
 #include "range/read/permit.h"
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "range/expiring/expiring.h"
 #include "range/inbox/inbox.h"
 #include "range/metrics.h"
 #include "range/read/page.h"
@@ -138,6 +139,9 @@ static bool serve(struct visit *visit, struct range_permit *permit,
     if (request->is_part) reply.as_of = max_u64(visit->issued_ts, replica->applied.last_commit_ts);
     if (!fits_replica(visit, replica, request)) return false;
     if (!(request->kind == RANGE_GET ? get : scan)(visit, permit, request, &reply)) return false;
+    if (replica->range_state.has_deadlines && request->read_mode != RANGE_READ_AT &&
+        range_overdue_is_shown(visit->store, &reply, visit->now_us))
+        return false;
     if (visit->replies.len == 0) range_frame_begin(&visit->replies);
     range_reply_encode(&visit->replies, &reply);
     return true;

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "range/expiring/expiring.h"
 #include "range/read/permit.h"
 #include "range/renewals/renewals.h"
 #include "range/requests/requests.h"
@@ -118,7 +119,7 @@ static void send_get(struct range_disk_read *base, struct range_replica *replica
     if (served) range_work_get(served, keys, reply->row_count, tally.steps);
     range_rows_date(reply);
     range_renewals_show(base->job.worker, served, keys, reply);
-    range_slow_read_reply(base, replica);
+    range_overdue_reply(base->job.worker, served, get->read.session, keys, reply);
     for (uint32_t i = 0; i < reply->row_count; i++)
         if (!get->keys[i].was_known) keep_missed(served, &get->basis, keys[i], &get->keys[i].row);
 }
@@ -228,7 +229,7 @@ static void send_scan(struct range_disk_read *base, struct range_replica *replic
     range_renewals_show(base->job.worker, served, NULL, &slow->read.reply);
     if (range_legs_are_current(&slow->legs, served))
         range_scan_ahead_begin(served, &slow->scan, &slow->read.reply);
-    range_slow_read_reply(base, replica);
+    range_overdue_reply(base->job.worker, served, slow->read.session, NULL, &slow->read.reply);
     range_keep_page(served, &slow->basis, &slow->scan, &slow->read.reply);
 }
 
@@ -331,7 +332,7 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
     reply->row_count = found.count;
     range_rows_date(reply);
     range_renewals_show(worker, replica, get->keys, reply);
-    range_client_reply(worker, client, reply);
+    range_overdue_reply(worker, replica, client->session, get->keys, reply);
     const struct range_fill_basis basis = basis_of(replica, get);
     for (uint32_t i = 0; i < found.count; i++)
         if (!found.was_known[i]) keep_missed(replica, &basis, get->keys[i], &found.rows[i]);
@@ -352,7 +353,7 @@ static bool scan_table(struct range_replica *replica, struct range_client *clien
     charge_turn(worker, 1 + steps / TABLE_STEPS_PER_STEP, STATUS_OK);
     range_keep_note_reads(permit, 1);
     range_rows_count_page(replica, scan, &filled, steps);
-    range_client_reply(worker, client, &filled);
+    range_overdue_reply(worker, replica, client->session, NULL, &filled);
     return true;
 }
 
@@ -381,7 +382,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     if (!reply->count_only && range_scan_ahead_serve(replica, client, reply, scan)) return true;
     struct range_count_key counted = {0};
     if (reply->count_only) counted = range_counted_key(replica, scan);
-    if (range_counted_find(worker, &counted, scan, &filled)) {
+    if (!reply->is_current && range_counted_find(worker, &counted, scan, &filled)) {
         range_client_reply(worker, client, &filled);
         return true;
     }
@@ -394,7 +395,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     range_counted_note(worker, &counted, scan, &filled);
     range_scan_ahead_begin(replica, scan, &filled);
     range_renewals_show(worker, replica, NULL, &filled);
-    range_client_reply(worker, client, &filled);
+    range_overdue_reply(worker, replica, client->session, NULL, &filled);
     const struct range_fill_basis basis = range_keep_basis(replica, scan->at);
     range_keep_page(replica, &basis, scan, &filled);
     return true;

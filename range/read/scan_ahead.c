@@ -7,6 +7,7 @@
 
 #include "base/containers/hashmap.h"
 #include "base/memory.h"
+#include "range/expiring/expiring.h"
 #include "range/read/permit.h"
 #include "range/renewals/renewals.h"
 #include "range/requests/requests.h"
@@ -65,9 +66,7 @@ static void answer(const struct range_page_ahead *page) {
     asked.row_limit = page->row_limit;
     asked.byte_limit = page->byte_limit;
     if (range_legs_are_current(&page->legs, served)) range_scan_ahead_begin(served, &asked, &reply);
-    struct range_client *client = range_client_get(worker, page->session);
-    range_client_reply(worker, client, &reply);
-    range_client_put(worker, client);
+    range_overdue_reply(worker, served, page->session, NULL, &reply);
     range_keep_page(served, &page->basis, &page->scan, &reply);
 }
 

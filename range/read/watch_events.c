@@ -47,7 +47,8 @@ static bool add_event(void *ctx, const struct mvcc_change *change) {
                                 .version = change->version.commit_ts,
                                 .deleted = change->version.kind == MVCC_DELETE,
                                 .value = change->version.value,
-                                .previous_version = change->before.commit_ts};
+                                .previous_version = change->before.commit_ts,
+                                .deadline_ms = change->version.meta.deadline_ms};
     if (telling->task.previous_values) event.previous_value = change->before.value;
     if (telling->task.with_meta) {
         event.meta = meta_of(&change->version);

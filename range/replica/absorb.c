@@ -83,6 +83,7 @@ static void take_over(struct range_replica *left, struct range_replica *right) {
     range_locks_move(right, left->worker);
     range_forget_gained(left);
     left->range_state.cohesive |= right->range_state.cohesive;
+    left->range_state.has_deadlines |= right->range_state.has_deadlines;
     range_size_merged(left, right);
     range_compared_join(&left->range_state.compared, &right->range_state.compared);
     left->range_state.merge = (struct range_merge){0};
@@ -115,6 +116,7 @@ void range_absorb_apply(struct range_replica *left, const struct raft_entry *ent
     range_neighbour_release(&right);
     if (left->apply.held) return;
     range_renewals_begin(left);
+    range_expiring_begin(left);
     range_merge_follow(left);
     range_effects_forget(left);            /* it has not seen what the right one did */
     range_descriptor_done(&left->sibling); /* it may be the one that is no more */

@@ -5,6 +5,7 @@
 #include "range/admin/internal.h"
 #include "range/apply/internal.h"
 #include "range/compare/internal.h"
+#include "range/expiring/internal.h"
 #include "range/gc/internal.h"
 #include "range/locks/internal.h"
 #include "range/peers/internal.h"
@@ -120,6 +121,7 @@ struct range_whole_replica {
     struct range_replica_waking waking;
     struct range_replica_lock_waits lock_waits;
     struct range_replica_renewals renewals;
+    struct range_replica_expiring expiring;
     struct range_replica_reads reads;
     struct range_replica_effects effects;
     struct range_replica_watches watches;

@@ -56,6 +56,7 @@ static struct range_replica *allocate(void) {
     replica->waking = &whole->waking;
     replica->lock_waits = &whole->lock_waits;
     replica->renewals = &whole->renewals;
+    replica->expiring = &whole->expiring;
     replica->reads = &whole->reads;
     replica->effects = &whole->effects;
     replica->watches = &whole->watches;
@@ -89,6 +90,7 @@ static void attach_parts(struct range_replica *replica) {
     range_propose_attach(replica);
     range_read_attach(replica);
     range_lock_wait_attach(replica);
+    range_expiring_attach(replica);
     range_transfer_attach(replica);
     range_change_attach(replica);
     range_admin_attach(replica);
@@ -127,6 +129,7 @@ struct range_replica *range_replica_new(struct range_worker *worker,
 }
 
 static void detach_parts(struct range_replica *replica) {
+    range_expiring_forget(replica);
     range_propose_detach(replica);
     range_lock_wait_refuse_all(replica, RANGE_REPLY_NOT_LEADER);
     range_read_detach(replica);

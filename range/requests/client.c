@@ -319,6 +319,7 @@ static void uncount_command(struct range_pending *pending) {
 
 void range_pending_free(struct range_pending *pending) {
     struct range_worker *worker = pending->replica->worker;
+    if (pending->ended) pending->ended(pending);
     if (pending->state == RANGE_PENDING_WAITING || pending->state == RANGE_PENDING_PROPOSED)
         uncount_command(pending);
     if (pending->state == RANGE_PENDING_WAITING && pending->passes)

@@ -57,6 +57,7 @@ struct range_pending {
     struct range_item *frame; /* keeps `bytes` alive; NULL once the log entry holds them */
     struct range_item *lock;  /* LOCKED: txn_lock_encode of the one that it waits for */
     void (*resume)(struct range_pending *pending); /* LOCKED_READ: called once the lock is gone */
+    void (*ended)(struct range_pending *pending);  /* called before it is freed; may be NULL */
     struct slice bytes;                /* a command: encoded; a read, a watch: the whole call */
     struct range_written_keys written; /* a command */
     uint64_t call_id;

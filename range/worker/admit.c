@@ -231,6 +231,20 @@ static bool check_command(const struct admission *call, const struct txn_command
     return false;
 }
 
+/* A router may hear of the cluster's version before this node does. */
+static bool check_ttls(const struct admission *call, const struct txn_command *command) {
+    const bool is_own = txn_command_expires_keys(command);
+    if (!is_own && (range_store_has(call->worker->store, FEATURE_DEADLINES) ||
+                    !txn_ops_have_ttl(command->ops, command->op_count)))
+        return true;
+    range_refuse_text(
+        call->worker, call->client, call->request.call_id,
+        is_own ? RANGE_REPLY_INVALID : RANGE_REPLY_UNAVAILABLE,
+        is_own ? SLICE_LITERAL("only a range's leader expires its keys")
+               : SLICE_LITERAL("this node has not heard of cluster version 11 yet; try again"));
+    return false;
+}
+
 static bool check_disk(const struct admission *call, const struct txn_command *command) {
     return range_reserve_admits(call->replica, call->client, call->request.call_id, command);
 }
@@ -328,7 +342,7 @@ static void admit_write(struct admission *call) {
                                 txn_ops_have_clear(command.ops, command.op_count);
     if (needs_settings && !check_informed(call)) return;
     if (!check_open_for(call, &command) || !check_safeguards(call, &command) ||
-        !check_bar(call, &command))
+        !check_bar(call, &command) || !check_ttls(call, &command))
         return;
     bool is_step = command.part != NULL;
     if (!check_command(call, &command) || !check_room_for(call, bytes.len, command.part)) return;
@@ -598,7 +612,8 @@ static enum status propose_admin(const struct admission *call, struct buf *text,
 static void admit_admin(const struct admission *call) {
     struct buf text = {0};
     struct raft_log_id id;
-    if (call->request.kind == RANGE_IMPORT && !check_disk(call, NULL)) return;
+    if (call->request.kind == RANGE_IMPORT && (!check_disk(call, NULL) || !check_informed(call)))
+        return;
     if (!check_room(call)) return;
     enum status status = propose_admin(call, &text, &id);
     if (status == STATUS_INVALID) {
@@ -741,6 +756,7 @@ void range_admit_frame(struct range_worker *worker, struct range_item *item) {
         count++;
     }
     range_item_hold(item, &worker->clients->held_bytes);
+    range_expiring_yield(worker);
     metric_add(&metric_range_requests_total, count);
     range_client_put(worker, client);
 }

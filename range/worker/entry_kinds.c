@@ -15,6 +15,8 @@ static const struct range_entry_type types[RANGE_ENTRY_KIND_COUNT] = {
     [RANGE_ENTRY_MERGE_END] = {"merge_end", range_merge_check_end, NULL, range_merge_apply_end},
     [RANGE_ENTRY_THAW] = {"thaw", range_freeze_check, NULL, range_thaw_apply},
     [RANGE_ENTRY_COHESION] = {"cohesion", range_cohesion_check, NULL, range_cohesion_apply},
+    [RANGE_ENTRY_NO_DEADLINES] = {"no_deadlines", range_no_deadlines_check, NULL,
+                                  range_no_deadlines_apply},
     [RANGE_ENTRY_SAFE_POINT] = {"safe_point", range_safe_point_check, range_safe_point_alone,
                                 range_safe_point_apply},
     [RANGE_ENTRY_EXPIRY] = {"expiry", range_expiry_check, NULL, range_expiry_apply},

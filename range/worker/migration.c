@@ -132,6 +132,7 @@ static void arrive(struct range_replica *replica, struct range_worker *to) {
     txn_apply_forget(to->apply.txn);
     range_liveness_watch(replica);
     range_liveness_look_again(replica);
+    range_expiring_begin(replica);
     range_unfit_follow(replica);
     range_replica_touch(replica);
     range_watch_changed(replica);
@@ -142,6 +143,7 @@ static void migrate(struct range_replica *replica, struct range_worker *to) {
     struct range_worker *from = replica->worker;
     uint64_t range_id = range_replica_id(replica);
     range_permit_end(replica); /* Its readers look at this worker's locks and writes. */
+    range_expiring_forget(replica);
     move_requests(replica, to);
     move_places(replica, to);
     range_locks_move(replica, to);

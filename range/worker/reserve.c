@@ -158,10 +158,22 @@ static uint64_t short_follower(const struct range_replica *replica, bool frugal)
     return roomy > voters / 2 ? 0 : found;
 }
 
+static bool has_reserve(const struct range_worker *worker) {
+    return worker->room.room != RANGE_ROOM_NONE || worker->store->room.spare_bytes > 0;
+}
+
 static bool may_use_reserve(const struct range_worker *worker, const struct txn_command *command) {
-    if (worker->room.room == RANGE_ROOM_NONE && worker->store->room.spare_bytes == 0) return false;
-    if (!txn_command_is_frugal(command)) return false;
+    if (!has_reserve(worker) || !txn_command_is_frugal(command)) return false;
     return txn_command_is_upkeep(command) || !range_ration_refuses_deletions(worker);
+}
+
+bool range_reserve_admits_deletions(struct range_replica *replica, uint64_t bytes) {
+    const struct range_worker *worker = replica->worker;
+    if (short_follower(replica, true) != 0 || !has_reserve(worker) ||
+        range_ration_refuses_deletions(worker))
+        return false;
+    if (worker->room.room != RANGE_ROOM_ROOMY) range_ration_spend(worker, bytes);
+    return true;
 }
 
 /* Whoever retries finds another leader, if there is one. */

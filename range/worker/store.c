@@ -39,6 +39,7 @@ static struct range_store *allocate(void) {
     store->fence = &whole->fence;
     store->beats = &whole->beats;
     store->fitness = &whole->fitness;
+    store->time_of_day = &whole->time_of_day;
     store->background = &whole->background;
     store->authorizer = &whole->authorizer;
     store->checksums = &whole->checksums;

@@ -142,6 +142,7 @@ void range_tick(struct range_worker *worker) {
     expire_requests(worker);
     range_closing_tick(worker);
     range_lock_wait_tick(worker);
+    range_expiring_tick(worker);
     range_permit_tick(worker);
     range_keep_tick(worker);
     look_at_load(worker);

@@ -201,6 +201,7 @@ struct range_whole_store {
     struct range_fence fence;
     struct range_beats beats;
     struct range_fitness fitness;
+    struct range_time_of_day time_of_day;
     struct range_background background;
     struct range_authorizer authorizer;
     struct range_checksums checksums;
@@ -223,6 +224,7 @@ struct range_whole_worker {
     struct range_worker_outbox outbox;
     struct range_worker_liveness liveness;
     struct range_worker_lock_waits lock_waits;
+    struct range_worker_expiring expiring;
     struct range_worker_reads reads;
     struct range_worker_effects effects;
     struct range_worker_watches watches;

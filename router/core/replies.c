@@ -295,6 +295,10 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
     case RANGE_REPLY_BUSY:
         on_busy(part, reply);
         return STATUS_OK;
+    case RANGE_REPLY_AGAIN:
+        hear_leader(part);
+        router_part_pause(part, 0);
+        return STATUS_OK;
     case RANGE_REPLY_TIMEOUT:
         /* The node's clock was a little faster: the call's own deadline answers it. */
         router_part_pause(part, router->config.default_timeout_us);

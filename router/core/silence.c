@@ -123,10 +123,12 @@ void router_silence_heard(const struct router_part *part, const struct range_rep
     if (code == RANGE_REPLY_OK) time_answer(part);
     if (!route || route->leader_node != part->node_id) return;
     route->unheard_us = 0;
-    const bool serves = code == RANGE_REPLY_OK || code == RANGE_REPLY_BUSY;
+    const bool serves =
+        code == RANGE_REPLY_OK || code == RANGE_REPLY_BUSY || code == RANGE_REPLY_AGAIN;
     if (serves) route->heard_us = router->now_us;
     /* A full queue names a pause. A range that is frozen or awaits recovery names none. */
     const bool works = code == RANGE_REPLY_OK || code == RANGE_REPLY_LOCKED ||
+                       code == RANGE_REPLY_AGAIN ||
                        (code == RANGE_REPLY_BUSY && reply->retry_after_us > 0);
     if (part->call->op == ROUTER_WRITE && works) route->wrote_us = router->now_us;
 }

@@ -31,8 +31,9 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
     struct buf error = {0};
     enum router_code code =
         txn_command_check(command, &error) == STATUS_OK ? ROUTER_OK : ROUTER_INVALID;
-    /* A range would keep such a key for good. Only router/expiring/ can give it a lease. */
-    if (code == ROUTER_OK && txn_ops_have_ttl(command->ops, command->op_count)) {
+    /* Before cluster version 11, only router/expiring/ can make such a key end. */
+    if (code == ROUTER_OK && !router_has(router, FEATURE_DEADLINES) &&
+        txn_ops_have_ttl(command->ops, command->op_count)) {
         buf_printf(&error, "this kind of write cannot have a ttl");
         code = ROUTER_INVALID;
     }

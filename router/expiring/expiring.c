@@ -1,4 +1,5 @@
-/* A write takes one lease from the pool for each class of its ttls, and then sends:
+/* Before cluster version 11, a write takes one lease from the pool for each class of its ttls, and
+ * then sends:
  *
  *   guards      its own ‖ one for each lease's marker
  *   operations  its own, with leases in place of ttls ‖ an attachment for each of those
@@ -247,30 +248,20 @@ static struct write *write_new(struct router *router, const struct router_reques
     return write;
 }
 
-/* The sum would be a plain row, which stays. False, with a sentence in `error`. */
-static bool check_counters(const struct txn_command *command, struct buf *error) {
-    struct bytesmap expiring = {0};
-    struct arena arena = {0};
-    const struct txn_op *counts = NULL;
-    for (uint32_t i = 0; command->op_count > 1 && i < command->op_count && !counts; i++) {
-        const struct txn_op *op = &command->ops[i];
-        if (bytesmap_remove(&expiring, op->key) && txn_op_traits(op->kind)->computes) counts = op;
-        if (op->ttl_ms > 0)
-            bytesmap_put(&expiring, ARENA_NEW_ARRAY(&arena, struct bytesmap_node, 1), op->key);
-    }
-    bytesmap_done(&expiring);
-    arena_done(&arena);
-    if (counts)
-        buf_printf(error, "key %s: a counter cannot expire; leave out the ttl, or the %s behind it",
-                   log_bytes(counts->key), txn_op_traits(counts->kind)->name);
-    return !counts;
+static bool check_version(const struct router *router, const struct txn_command *command,
+                          struct buf *error) {
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (txn_op_needs_deadlines(&command->ops[i]))
+            return feature_check(FEATURE_DEADLINES, router_cluster_version(router), error) ==
+                   STATUS_OK;
+    return true;
 }
 
 /* A user's keys are checked here, because the command that is sent may name any row. */
 static bool admit(const struct router_request *request, struct buf *error) {
     struct txn_command command = *request->command;
     if (!request->narrowed) command.reserved = true;
-    return txn_command_check(&command, error) == STATUS_OK && check_counters(&command, error);
+    return txn_command_check(&command, error) == STATUS_OK;
 }
 
 /* Says so before any lease is granted. */
@@ -278,16 +269,71 @@ static bool fits_with_leases(const struct write *write, struct buf *error) {
     if (write->own.op_count == 1) return true;
     struct arena arena = {0};
     const struct txn_command command = with_leases(write, &arena);
-    buf_printf(error, "each key with a ttl adds an operation of 4 KiB, so write fewer at a time: ");
+    buf_printf(error, "until the upgrade is finalized, each key with a ttl adds an operation of 4 "
+                      "KiB, so write fewer at a time: ");
     const bool fits = txn_command_check(&command, error) == STATUS_OK;
     arena_done(&arena);
     return fits;
+}
+
+static void on_answer(void *ctx, const struct router_reply *reply) {
+    finish(ctx, reply);
+}
+
+static void begin(struct write *write) {
+    struct buf error = {0};
+    if (router_has(write->router, FEATURE_DEADLINES)) {
+        struct router_request request = write->request;
+        request.command = &write->own;
+        router_coordinator_submit(write->router->coordinator, &request, on_answer, write);
+    } else if (!check_version(write->router, &write->own, &error) ||
+               !fits_with_leases(write, &error)) {
+        finish(write,
+               &(struct router_reply){.code = ROUTER_INVALID, .text = slice_from_buf(&error)});
+    } else {
+        take_leases(write);
+    }
+    buf_done(&error);
+}
+
+static void on_version(void *ctx, const struct router_reply *reply) {
+    struct write *write = ctx;
+    if (reply->code == ROUTER_OK ||
+        router_cluster_version(write->router) != CLUSTER_VERSION_UNKNOWN)
+        begin(write);
+    else
+        finish(write, reply);
+}
+
+/* The map that any read needs brings the cluster's version. */
+static void learn_version(struct write *write) {
+    struct slice anchor = txn_command_anchor(&write->own);
+    const struct router_request request = {.op = ROUTER_GET,
+                                           .read_mode = RANGE_READ_STALE,
+                                           .key_count = 1,
+                                           .keys = &anchor,
+                                           .deadline_us = write->request.deadline_us,
+                                           .is_admitted = true};
+    router_coordinator_submit(write->router->coordinator, &request, on_version, write);
+}
+
+/* A retry of a lone put from before cluster version 10 must match that put's record. */
+static void submit_with_deadlines(struct router *router, struct router_request request,
+                                  router_done_fn *done, void *ctx) {
+    struct txn_command command = *request.command;
+    if (request.fallback_lease != 0) command.fingerprint = fingerprint_of(&request);
+    request.command = &command;
+    router_coordinator_submit(router->coordinator, &request, done, ctx);
 }
 
 void router_expiring_submit(struct router *router, const struct router_request *request,
                             router_done_fn *done, void *ctx) {
     const bool has_ttl = request->op == ROUTER_WRITE &&
                          txn_ops_have_ttl(request->command->ops, request->command->op_count);
+    if (has_ttl && router_has(router, FEATURE_DEADLINES)) {
+        submit_with_deadlines(router, *request, done, ctx);
+        return;
+    }
     /* The core refuses what a full router has no place for, so that waits for no grant. */
     if (!has_ttl || router_place_for(router, request, CALL_CLIENT) == PLACE_NONE) {
         router_coordinator_submit(router->coordinator, request, done, ctx);
@@ -302,10 +348,8 @@ void router_expiring_submit(struct router *router, const struct router_request *
     struct write *write = write_new(router, request);
     write->done = done;
     write->ctx = ctx;
-    if (fits_with_leases(write, &error))
-        take_leases(write);
+    if (router_cluster_version(router) == CLUSTER_VERSION_UNKNOWN)
+        learn_version(write);
     else
-        finish(write,
-               &(struct router_reply){.code = ROUTER_INVALID, .text = slice_from_buf(&error)});
-    buf_done(&error);
+        begin(write);
 }

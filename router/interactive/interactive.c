@@ -187,7 +187,9 @@ void router_txn_write_with_lease(struct router_txn *txn, const struct txn_op *op
                                .key = op->key,
                                .value = op->value,
                                .lease = lease,
-                               .ttl_ms = op->ttl_ms}; /* for the check to refuse */
+                               .ttl_ms = op->ttl_ms, /* these three for the check to refuse */
+                               .deadline_ms = op->deadline_ms,
+                               .keeps_ttl = op->keeps_ttl};
     router_txn_write(txn, &put);
     charge_lease(txn, op->key, lease);
 }

@@ -136,6 +136,7 @@ static void apply_writes(struct page *page, struct router_buffered *last, struct
         compute_value(last, row, page->arena);
     if (!last->has_value && !page->keys_only) page->no_number = row->key;
     row->version = last->value.exists ? ROUTER_TXN_OWN_VERSION : 0;
+    row->meta = (struct mvcc_meta){0}; /* only the commit settles a deadline */
     row->value = page->keys_only ? SLICE_EMPTY : txn_value_bytes(&last->value, page->arena);
 }
 

@@ -67,6 +67,8 @@ Flotilla__V1__Operation *kv_op_to_proto(struct arena *arena, const struct txn_op
     op->key = rpc_bytes_from_slice(from->key);
     op->may_damage_ledgers = from->has_consent;
     op->ttl_ms = from->ttl_ms;
+    op->expires_at_ms = from->deadline_ms;
+    op->keep_ttl = from->keeps_ttl;
     switch (from->kind) {
     case TXN_OP_PUT:
         op->action_case = FLOTILLA__V1__OPERATION__ACTION_PUT;
@@ -200,6 +202,7 @@ static void write_scan(struct arena *arena, const struct router_request *request
     scan->end = rpc_bytes_from_slice(request->end);
     scan->reverse = request->reverse;
     scan->keys_only = request->keys_only;
+    scan->with_leases = request->with_meta;
     scan->row_limit = request->row_limit;
     scan->byte_limit = request->byte_limit;
     scan->mode = mode_of(request);
@@ -253,7 +256,8 @@ void kv_request_to_proto(struct arena *arena, const struct router_request *reque
 
 static struct range_row read_value(const Flotilla__V1__GetResponse *response) {
     return (struct range_row){.value = rpc_slice_from_bytes(response->value),
-                              .version = response->found ? response->version : 0};
+                              .version = response->found ? response->version : 0,
+                              .meta.deadline_ms = response->expires_at_ms};
 }
 
 static void read_values(struct arena *arena, Flotilla__V1__GetResponse *const *responses,
@@ -269,9 +273,11 @@ static void read_rows(struct arena *arena, const Flotilla__V1__ScanResponse *sca
                       struct router_reply *reply) {
     struct range_row *rows = ARENA_NEW_ARRAY(arena, struct range_row, scan->n_rows);
     for (size_t i = 0; i < scan->n_rows; i++)
-        rows[i] = (struct range_row){.key = rpc_slice_from_bytes(scan->rows[i]->key),
-                                     .value = rpc_slice_from_bytes(scan->rows[i]->value),
-                                     .version = scan->rows[i]->version};
+        rows[i] = (struct range_row){
+            .key = rpc_slice_from_bytes(scan->rows[i]->key),
+            .value = rpc_slice_from_bytes(scan->rows[i]->value),
+            .version = scan->rows[i]->version,
+            .meta = {.lease = scan->rows[i]->lease, .deadline_ms = scan->rows[i]->expires_at_ms}};
     reply->row_count = (uint32_t)scan->n_rows;
     reply->rows = rows;
     reply->more = scan->more;

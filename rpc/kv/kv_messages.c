@@ -209,6 +209,7 @@ static bool read_scan(const Flotilla__V1__ScanRequest *scan, struct router_reque
     request->per_range = scan->per_range;
     request->reverse = scan->reverse;
     request->keys_only = scan->keys_only;
+    request->with_meta = scan->with_leases;
     request->row_limit = scan->row_limit;
     request->byte_limit = scan->byte_limit;
     return read_mode(scan->mode, scan->at, scan->max_age_ms, request, error) &&
@@ -268,6 +269,12 @@ static bool read_add(const Flotilla__V1__Add *add, struct txn_op *op, struct buf
            read_bound(add->maximum, txn_add_most(op), &op->maximum, error);
 }
 
+static void read_ttl(const Flotilla__V1__Operation *from, struct txn_op *op) {
+    op->ttl_ms = from->ttl_ms;
+    op->deadline_ms = from->expires_at_ms;
+    op->keeps_ttl = from->keep_ttl;
+}
+
 static bool read_clear(const Flotilla__V1__Operation *from, struct txn_op *op, struct buf *error) {
     if (from->clear->end.len == 0 && !from->clear->to_last_key) {
         buf_printf(error, "the span has no end; to clear up to the last key, set to_last_key");
@@ -275,14 +282,15 @@ static bool read_clear(const Flotilla__V1__Operation *from, struct txn_op *op, s
     }
     *op = txn_clear_op(op->key, rpc_slice_from_bytes(from->clear->end));
     op->as_of = from->clear->as_of;
-    op->ttl_ms = from->ttl_ms; /* it is refused */
+    read_ttl(from, op); /* it is refused */
     if (from->may_damage_ledgers) txn_op_consent(op);
     return true;
 }
 
 bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct txn_op *op,
                       struct buf *error) {
-    *op = (struct txn_op){.key = rpc_slice_from_bytes(from->key), .ttl_ms = from->ttl_ms};
+    *op = (struct txn_op){.key = rpc_slice_from_bytes(from->key)};
+    read_ttl(from, op);
     if (from->may_damage_ledgers) txn_op_consent(op);
     switch (from->action_case) {
     case FLOTILLA__V1__OPERATION__ACTION_PUT:
@@ -467,6 +475,7 @@ static Flotilla__V1__GetResponse *write_value(struct arena *arena, const struct 
     response->found = row->version > 0;
     response->value = rpc_bytes_from_slice(row->value);
     response->version = row->version;
+    response->expires_at_ms = row->meta.deadline_ms;
     return response;
 }
 
@@ -509,6 +518,8 @@ static Flotilla__V1__ScanResponse *write_rows(struct arena *arena,
         row->key = rpc_bytes_from_slice(reply->rows[i].key);
         row->value = rpc_bytes_from_slice(reply->rows[i].value);
         row->version = reply->rows[i].version;
+        row->lease = reply->rows[i].meta.lease;
+        row->expires_at_ms = reply->rows[i].meta.deadline_ms;
         response->rows[i] = row;
     }
     return response;

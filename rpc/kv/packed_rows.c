@@ -10,6 +10,8 @@
 #define FIELD_FOUND 1U
 #define FIELD_VALUE 2U
 #define FIELD_VERSION 3U
+#define FIELD_LEASE 4U /* of a Row */
+#define FIELD_EXPIRES_AT 5U
 #define TAG(field, type) ((uint8_t)((field) << 3U | (type)))
 
 #define VARINT_BITS 7U
@@ -45,11 +47,18 @@ static bool has_keys(const struct kv_answer *answer) {
     return answer->message.response_case == FLOTILLA__V1__PIPE_REPLY__RESPONSE_SCAN;
 }
 
+static uint64_t lease_of(const struct range_row *row, bool has_key) {
+    const int64_t lease = has_key ? row->meta.lease : 0;
+    return ((uint64_t)lease << 1U) ^ (lease < 0 ? UINT64_MAX : 0); /* as a sint64 */
+}
+
 /* Of a Row, or else of a GetResponse. Empty values and zeros are left out, as in all of proto3. */
 static size_t row_bytes(const struct range_row *row, bool has_key) {
     size_t bytes = has_key ? field_bytes(row->key.len) : 0;
     if (row->value.len > 0) bytes += field_bytes(row->value.len);
     if (row->version > 0) bytes += (has_key ? 0 : 2) + 1 + varint_bytes(row->version);
+    if (lease_of(row, has_key) > 0) bytes += 1 + varint_bytes(lease_of(row, has_key));
+    if (row->meta.deadline_ms > 0) bytes += 1 + varint_bytes(row->meta.deadline_ms);
     return bytes;
 }
 
@@ -84,6 +93,12 @@ static void begin_field(struct buf *out, uint32_t field, size_t len) {
     encode_varint(out, len);
 }
 
+static void pack_number(struct buf *out, uint32_t field, uint64_t number) {
+    if (number == 0) return;
+    encode_u8(out, TAG(field, RPC_WIRE_VARINT));
+    encode_varint(out, number);
+}
+
 static void pack_row(struct buf *out, const struct range_row *row, bool has_key) {
     begin_field(out, FIELD_LIST, row_bytes(row, has_key));
     if (has_key) {
@@ -97,10 +112,9 @@ static void pack_row(struct buf *out, const struct range_row *row, bool has_key)
         begin_field(out, FIELD_VALUE, row->value.len);
         buf_append(out, row->value);
     }
-    if (row->version > 0) {
-        encode_u8(out, TAG(FIELD_VERSION, RPC_WIRE_VARINT));
-        encode_varint(out, row->version);
-    }
+    pack_number(out, FIELD_VERSION, row->version);
+    pack_number(out, FIELD_LEASE, lease_of(row, has_key));
+    pack_number(out, FIELD_EXPIRES_AT, row->meta.deadline_ms);
 }
 
 /* The buffer has room for it. */

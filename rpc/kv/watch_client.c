@@ -68,6 +68,7 @@ static void hear(struct watch_client *client, const Flotilla__V1__WatchResponse 
     struct range_event event = {.key = rpc_slice_from_bytes(message->key),
                                 .version = message->version,
                                 .deleted = message->deleted,
+                                .deadline_ms = message->expires_at_ms,
                                 .value = rpc_slice_from_bytes(message->value),
                                 .previous_version = message->previous_version,
                                 .previous_value = rpc_slice_from_bytes(message->previous_value)};

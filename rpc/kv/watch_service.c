@@ -61,6 +61,8 @@ static Flotilla__V1__Event *write_event(struct arena *arena, const struct range_
     message->key = rpc_bytes_from_slice(event->key);
     message->version = event->version;
     message->deleted = event->deleted;
+    message->expired = event->deleted && event->deadline_ms > 0;
+    message->expires_at_ms = event->deadline_ms;
     message->value = rpc_bytes_from_slice(event->value);
     message->previous_version = event->previous_version;
     message->previous_value = rpc_bytes_from_slice(event->previous_value);

@@ -499,6 +499,8 @@ static void follow_answer(struct placement_client *client,
                              response->permitted_ts ? response->permitted_ts : RANGE_HISTORY_ALL);
     follow_role_copy(client, response);
     follow_verdict(heartbeats->node.store, response);
+    range_store_hear_time(heartbeats->node.store, response->wall_ms,
+                          heartbeats->answered_us - heartbeats->sent_us);
     range_store_set_version(heartbeats->node.store, response->range_version);
     range_store_set_informed(heartbeats->node.store);
     follow_addresses(client, response);

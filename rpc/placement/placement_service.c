@@ -190,6 +190,7 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
     response.next_heartbeat_ms = reply->next_heartbeat_ms;
     response.range_ids_first = reply->range_ids_first;
     response.permitted_ts = reply->permitted_ts;
+    response.wall_ms = reply->wall_ms;
     response.restore_phase = reply->phase.number;
     response.role = reply->phase.role;
     response.moment_ts = reply->phase.moment_ts;

@@ -18,6 +18,7 @@ test_sources = files(
   'apply/gather_test.c', 'apply/positions_test.c',
   'compare/checksum_test.c',
   'compare/compare_test.c',
+  'expiring/expiring_test.c',
   'gc/expiry_test.c',
   'gc/forget_test.c',
   'harness/cluster_locks.c',

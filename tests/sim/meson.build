@@ -97,6 +97,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'rules/rules_membership.c',
   'rules/rules_operator.c',
   'rules/rules_order.c',
+  'rules/rules_expiry.c',
   'rules/rules_placement.c',
   'rules/rules_status.c',
   'rules/rules_wire.c',

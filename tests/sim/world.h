@@ -121,7 +121,8 @@ struct sim_body {
     uint64_t cluster_id, node_id, incarnation; /* REGISTER, REGISTERED, HEARTBEAT */
     /* TIMESTAMPS, GRANT; number: of the ask. REGISTER, HEARTBEAT: number: synced sequence. */
     uint64_t first, count, number;
-    uint64_t wall_ms;      /* HEARTBEAT */
+    uint64_t wall_ms;      /* HEARTBEAT, HEARTBEAT_ANSWER */
+    uint64_t asked_us;     /* likewise: by the node's steady clock */
     uint64_t book_version; /* HEARTBEAT, HEARTBEAT_ANSWER */
     uint32_t address;      /* REGISTER */
     uint64_t predecessor;  /* REGISTER */
@@ -821,6 +822,12 @@ bool sim_rules_quiet(struct sim *sim); /* every replica is */
 bool sim_rules_none_frozen(struct sim *sim);
 void sim_rules_compare_content(struct sim *sim);
 void sim_rules_order_end(struct sim *sim); /* judges the last gets */
+/* The node hears that placement's clock has shown `told_ms`, at most `age_us` ago. */
+void sim_rules_time_heard(struct sim *sim, const struct sim_node *node, uint64_t told_ms,
+                          uint64_t age_us);
+/* By how much wrong clocks excuse a key that goes early, or late. */
+uint64_t sim_expiry_early_ms(const struct sim *sim);
+uint64_t sim_expiry_late_ms(const struct sim *sim);
 /* rules_membership.c: no node holds anything of a range that it has no replica of. */
 bool sim_rules_removed_are_gone(struct sim *sim);
 void sim_rules_note_ranges(struct sim *sim); /* who has which replica, for the report */

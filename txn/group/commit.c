@@ -100,6 +100,8 @@ static enum status write_versions(struct txn_evaluation *eval, const struct txn_
             txn_overlay_stage_tracked(overlay, key, write.value, write.lease);
         else
             txn_overlay_stage(overlay, key, puts ? MVCC_PUT : MVCC_DELETE, write.value);
+        key->staged_lifetime.deadline_ms =
+            txn_evaluation_deadline(eval, write.lifetime, outcome->commit_ts);
         if (write.journal) {
             txn_amount sum;
             if (!txn_amount_parse(write.value, &sum)) return STATUS_CORRUPTION;

@@ -9,6 +9,7 @@
 #include "txn/group/members.h"
 #include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
+#include "txn/ttl/overdue.h"
 #include "txn/version_guards.h"
 
 struct member {
@@ -87,6 +88,17 @@ static enum status look_at_keys(struct member *member) {
     return STATUS_OK;
 }
 
+/* Only a command of its own can wait for a key's expiry. */
+static enum status look_for_overdue(struct member *member) {
+    struct txn_outcome met = {0};
+    struct txn_evaluation own = *member->eval;
+    own.command = &member->command;
+    own.outcome = &met;
+    const enum status status = txn_overdue_meet(&own);
+    if (met.is_overdue) member->verdict.outcome.result = TXN_ENDED;
+    return status;
+}
+
 /* A refusal for the state of a journal is rare, and is left to a command of its own. */
 static enum status look_at_journals(struct member *member) {
     for (uint32_t i = 0; is_going(member) && i < member->command.op_count; i++) {
@@ -152,6 +164,13 @@ static bool value_of(struct member *member, const struct group_key *key, struct 
     return key->last_write->write.kind == TXN_WRITE_PUT;
 }
 
+/* The key has a value, which is that of the last member that wrote it, if any did. */
+static void keep_ttl(const struct group_key *key, struct txn_member_write *write) {
+    const struct txn_member_write *last = key->last_write ? &key->last_write->write : NULL;
+    write->lease = last ? last->lease : txn_overlay_lease(key->stored);
+    write->lifetime = last ? last->lifetime : txn_overlay_lifetime(key->stored);
+}
+
 static enum txn_result judge_op(struct member *member, uint32_t index) {
     const struct txn_op *op = &member->command.ops[index];
     const struct group_key *key = member->keys[index];
@@ -159,12 +178,18 @@ static enum txn_result judge_op(struct member *member, uint32_t index) {
     struct txn_member_write *write = &member->writes[index];
     struct txn_value value = {0};
     enum txn_result result;
-    if (txn_op_traits(op->kind)->reads) value.exists = value_of(member, key, &value.bytes);
+    if (txn_op_traits(op->kind)->reads || op->keeps_ttl)
+        value.exists = value_of(member, key, &value.bytes);
     *write = (struct txn_member_write){.member = member->share.member,
                                        .lease = op->tracked ? op->lease : 0,
                                        .delta = op->delta,
                                        .journal = op->journal,
                                        .note = op->value};
+    if (op->keeps_ttl && value.exists)
+        keep_ttl(key, write);
+    else
+        write->lifetime =
+            txn_lifetime_of(op, member->eval->span->clock, member->eval->command->commit_ts);
     if (key->exclusive) {
         result = txn_op_apply(op, &value);
         write->kind = value.exists ? TXN_WRITE_PUT : TXN_WRITE_DELETE;
@@ -252,6 +277,7 @@ static enum status judge_member(struct member *member) {
         return STATUS_OK;
     }
     enum status status = look_at_keys(member);
+    if (status == STATUS_OK && is_going(member)) status = look_for_overdue(member);
     if (status == STATUS_OK) status = look_at_journals(member);
     if (status == STATUS_OK && is_going(member) && idempotent) status = look_for_attempts(member);
     if (status != STATUS_OK || !is_going(member)) return status;

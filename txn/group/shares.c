@@ -51,7 +51,7 @@ static bool admits_delta(const struct txn_op *add) {
 
 static bool admits_op(const struct txn_command *command, uint32_t index) {
     const struct txn_op *op = &command->ops[index];
-    if (op->kind == TXN_OP_CLEAR) return false;
+    if (op->kind == TXN_OP_CLEAR || op->if_due || (op->escrow && txn_op_has_ttl(op))) return false;
     if (op->tracked && (op->lease == 0 || txn_key_is_reserved(op->key))) return false;
     for (uint32_t earlier = 0; earlier < index; earlier++)
         if (slice_equal(command->ops[earlier].key, op->key)) return false;

@@ -54,7 +54,7 @@ void txn_escrow_choose(struct txn_evaluation *eval) {
     eval->escrows = ARENA_NEW_ARRAY(eval->arena, bool, command->op_count);
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
-        eval->escrows[i] = op->escrow && txn_escrow_takes(op->delta) &&
+        eval->escrows[i] = op->escrow && txn_escrow_takes(op->delta) && !txn_op_has_ttl(op) &&
                            (command->part || txn_span_locks_find(eval, op->key, &any, &lock));
     }
     exclude_repeated_keys(eval);

@@ -6,6 +6,7 @@
 #define ROW_FORMAT_VERSION 2U
 #define ROW_FORMAT_GROUP 4U
 #define ROW_FORMAT_TRACKED 5U
+#define ROW_FORMAT_EXPIRING 6U
 #define ROW_FLAG_SHORT 0x80U
 #define ROW_FLAG_JOURNALS 0x40U
 
@@ -21,6 +22,7 @@ void txn_lock_encode_row_key(struct buf *out, const struct txn_lock *lock) {
 
 static uint8_t row_format_of(const struct txn_lock *lock) {
     if (lock->members.len > 0) return ROW_FORMAT_GROUP;
+    if (lock->lifetime.deadline_ms > 0) return ROW_FORMAT_EXPIRING;
     return mvcc_meta_is_set(&lock->meta) ? ROW_FORMAT_TRACKED : ROW_FORMAT_VERSION;
 }
 
@@ -64,6 +66,7 @@ void txn_lock_encode_row(struct buf *out, const struct txn_lock *lock) {
         txn_amount_encode(out, lock->down);
     }
     if (version == ROW_FORMAT_TRACKED) mvcc_meta_encode(out, &lock->meta);
+    if (version == ROW_FORMAT_EXPIRING) txn_lifetime_encode(out, lock->lifetime);
     if (lock->kind == TXN_LOCK_PUT) buf_append(out, lock->value);
     if (lock->kind == TXN_LOCK_CLEAR) {
         encode_u8(out, lock->is_vacant);
@@ -82,7 +85,7 @@ enum status txn_lock_decode_row(struct slice row, struct txn_lock *ret_lock) {
             version = first & (uint8_t) ~(ROW_FLAG_SHORT | ROW_FLAG_JOURNALS);
     if (in.failed) return STATUS_CORRUPTION;
     if (version != ROW_FORMAT_VERSION && version != ROW_FORMAT_GROUP &&
-        version != ROW_FORMAT_TRACKED)
+        version != ROW_FORMAT_TRACKED && version != ROW_FORMAT_EXPIRING)
         return STATUS_UNSUPPORTED;
     struct txn_lock lock = {.kind = (enum txn_lock_kind)decode_u8(&in)};
     lock.short_row = first & ROW_FLAG_SHORT;
@@ -99,10 +102,9 @@ enum status txn_lock_decode_row(struct slice row, struct txn_lock *ret_lock) {
         lock.down = txn_amount_decode(&in);
         if (!txn_member_writes_are_sound(&lock)) return STATUS_CORRUPTION;
     }
-    if (version == ROW_FORMAT_TRACKED) {
-        if (lock.kind != TXN_LOCK_PUT) return STATUS_CORRUPTION;
-        lock.meta = mvcc_meta_decode(&in);
-    }
+    if (version >= ROW_FORMAT_TRACKED && lock.kind != TXN_LOCK_PUT) return STATUS_CORRUPTION;
+    if (version == ROW_FORMAT_TRACKED) lock.meta = mvcc_meta_decode(&in);
+    if (version == ROW_FORMAT_EXPIRING) lock.lifetime = txn_lifetime_decode(&in);
     if (lock.kind == TXN_LOCK_PUT) lock.value = decode_fixed(&in, decoder_left(&in));
     if (lock.kind == TXN_LOCK_CLEAR) {
         const uint8_t is_vacant = decode_u8(&in);

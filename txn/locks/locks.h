@@ -18,7 +18,8 @@
  * A lock of a group has version 4, and before what its kind has: members (bytes) ‖ down (zigzag).
  * The table has its members too, values included.
  *
- * The lock of a tracked put has version 5, and its `meta` before the value.
+ * The lock of a tracked put has version 5, and its `meta` before the value. That of a put which
+ * expires has version 6, and its `lifetime` there.
  *
  * With bit 6 in the version the lock `journals`, and has its `entries` (bytes) behind the part.
  *
@@ -38,6 +39,7 @@
 #include "storage/engine.h"
 #include "storage/row_meta.h"
 #include "txn/command.h"
+#include "txn/ttl/lifetime.h"
 
 enum txn_lock_kind {
     TXN_LOCK_PUT = 1,
@@ -79,7 +81,8 @@ struct txn_lock {
      * struct txn_adds in the three fields above. Its ADDED commits member i at `ts` + i. */
     struct slice members;
     txn_amount down;
-    struct mvcc_meta meta; /* of a tracked PUT */
+    struct mvcc_meta meta;        /* of a tracked PUT */
+    struct txn_lifetime lifetime; /* of a PUT */
 };
 
 static inline bool txn_lock_is_add(const struct txn_lock *lock) {

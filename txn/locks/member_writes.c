@@ -2,6 +2,7 @@
 
 #define KIND_FLAG_JOURNAL 0x80U
 #define KIND_FLAG_LEASE 0x40U
+#define KIND_FLAG_LIFETIME 0x20U
 #define REQUEST_OF_ATTEMPT 3U
 
 void txn_member_request_encode(struct buf *out, const struct txn_member_request *request) {
@@ -16,11 +17,13 @@ void txn_member_request_encode(struct buf *out, const struct txn_member_request 
 void txn_member_write_encode(struct buf *out, const struct txn_member_write *write) {
     encode_varint(out, write->member);
     encode_u8(out, (uint8_t)(write->kind | (write->journal ? KIND_FLAG_JOURNAL : 0) |
-                             (write->lease != 0 ? KIND_FLAG_LEASE : 0)));
+                             (write->lease != 0 ? KIND_FLAG_LEASE : 0) |
+                             (write->lifetime.deadline_ms > 0 ? KIND_FLAG_LIFETIME : 0)));
     if (write->kind == TXN_WRITE_PUT) encode_bytes(out, write->value);
     if (write->kind == TXN_WRITE_ADD || write->journal) txn_amount_encode(out, write->delta);
     if (write->journal) encode_bytes(out, write->note);
     if (write->lease != 0) encode_zigzag(out, write->lease);
+    if (write->lifetime.deadline_ms > 0) txn_lifetime_encode(out, write->lifetime);
 }
 
 struct decoder txn_member_writes_open(const struct txn_lock *lock,
@@ -43,7 +46,7 @@ bool txn_member_write_next(struct decoder *in, struct txn_member_write *ret_writ
     *ret_write = (struct txn_member_write){.member = txn_member_decode(in)};
     uint8_t first = decode_u8(in);
     enum txn_write_kind kind =
-        (enum txn_write_kind)(first & ~(KIND_FLAG_JOURNAL | KIND_FLAG_LEASE));
+        (enum txn_write_kind)(first & ~(KIND_FLAG_JOURNAL | KIND_FLAG_LEASE | KIND_FLAG_LIFETIME));
     ret_write->kind = kind;
     ret_write->journal = first & KIND_FLAG_JOURNAL;
     if (kind == TXN_WRITE_PUT) ret_write->value = decode_bytes(in);
@@ -52,6 +55,10 @@ bool txn_member_write_next(struct decoder *in, struct txn_member_write *ret_writ
     if (first & KIND_FLAG_LEASE) {
         ret_write->lease = decode_zigzag(in);
         if (first != (TXN_WRITE_PUT | KIND_FLAG_LEASE) || ret_write->lease == 0) in->failed = true;
+    }
+    if (first & KIND_FLAG_LIFETIME) {
+        ret_write->lifetime = txn_lifetime_decode(in);
+        if (first != (TXN_WRITE_PUT | KIND_FLAG_LIFETIME)) in->failed = true;
     }
     if (kind != TXN_WRITE_PUT && kind != TXN_WRITE_ADD && first != TXN_WRITE_DELETE)
         in->failed = true;

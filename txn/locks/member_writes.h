@@ -8,7 +8,8 @@
  *   write    member varint ‖ kind u8 ‖ PUT: value (bytes); ADD: delta (zigzag); DELETE: nothing
  *
  * With bit 7 in its kind, a write leaves a journal entry, and goes on: PUT: delta ‖ note (bytes);
- * ADD: note (bytes). With bit 6, from cluster version 10, a PUT goes on with its lease (zigzag). */
+ * ADD: note (bytes). With bit 6, from cluster version 10, a PUT goes on with its lease (zigzag).
+ * With bit 5, from version 11, it goes on with its lifetime (txn/ttl/lifetime.h). */
 #ifndef FLOTILLA_TXN_MEMBER_WRITES_H
 #define FLOTILLA_TXN_MEMBER_WRITES_H
 
@@ -32,6 +33,7 @@ struct txn_member_write {
     struct slice value;
     int64_t lease; /* of a PUT, which is then tracked; 0: none */
     txn_amount delta;
+    struct txn_lifetime lifetime; /* of a PUT */
     bool journal;
     struct slice note;
 };

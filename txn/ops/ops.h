@@ -8,7 +8,7 @@
 #include "base/containers/arena.h"
 #include "txn/number.h"
 
-/* Stored. A command's bytes use 5 to 8 and 11 to 15 for variants (command.c). */
+/* Stored. A command's bytes use 5 to 8, 11 to 15, 17 and 18 for variants (command.c). */
 enum txn_op_kind {
     TXN_OP_PUT = 1,
     TXN_OP_DELETE,     /* of an absent key: fine, changes nothing */
@@ -47,6 +47,12 @@ struct txn_op {
     /* DELETE: the sender's guards make sure that the key has a value. A command of one range then
      * writes the deletion without a read. Since cluster version 10. */
     bool has_value;
+    /* DELETE: it is a leader's, and deletes the key only if that is due (txn/ttl/overdue.h). Since
+     * cluster version 11. */
+    bool if_due;
+    /* A key that has a value keeps its deadline, its lease or its permanence, so `ttl_ms` and
+     * `deadline_ms` are for a new key alone. Since cluster version 11. */
+    bool keeps_ttl;
     struct slice key;
     struct slice value; /* PUT, INSERT; of an ADD, the note of its entry; of a CLEAR, its end */
     union {
@@ -54,9 +60,10 @@ struct txn_op {
         int64_t lease;  /* if it is tracked; 0: none */
         uint64_t as_of; /* CLEAR: it spares the keys whose version is above this; 0: none */
     };
-    /* PUT, INSERT; not 0: the key ends so long after the write. A router turns this into a lease
-     * (router/expiring/expiring.h), so no range sees it. Since cluster version 10. */
-    uint64_t ttl_ms;
+    /* At most one is not 0. The key expires so long after the commit, or at that time. Before
+     * cluster version 11, only a PUT or an INSERT has `ttl_ms`, which its router turns into a lease
+     * (router/expiring/expiring.h). */
+    uint64_t ttl_ms, deadline_ms;
     txn_amount delta, minimum, maximum; /* ADD; the bounds are inclusive (txn_add_least) */
 };
 
@@ -129,14 +136,25 @@ static inline bool txn_op_has_add_options(const struct txn_op *op) {
     return op->must_exist || op->wide || op->journal;
 }
 
+/* Whether it says anything about the key's expiry. Any other write makes its key permanent. */
+static inline bool txn_op_has_ttl(const struct txn_op *op) {
+    return op->ttl_ms > 0 || op->deadline_ms > 0 || op->keeps_ttl;
+}
+
+/* Whether it is such an operation that cluster version 10 lacks. */
+static inline bool txn_op_needs_deadlines(const struct txn_op *op) {
+    return op->deadline_ms > 0 || op->keeps_ttl ||
+           (op->ttl_ms > 0 && txn_op_traits(op->kind)->operand != TXN_OPERAND_VALUE);
+}
+
 static inline bool txn_ops_have_ttl(const struct txn_op *ops, uint32_t count) {
     for (uint32_t i = 0; i < count; i++)
-        if (ops[i].ttl_ms > 0) return true;
+        if (txn_op_has_ttl(&ops[i])) return true;
     return false;
 }
 
 static inline bool txn_op_is_blind_put(const struct txn_op *op) {
-    return txn_op_traits(op->kind)->tracks && !op->tracked;
+    return txn_op_traits(op->kind)->tracks && !op->tracked && !op->keeps_ttl;
 }
 
 /* Writes that do so to one key conflict. Escrows share theirs, and a key is inserted once. */

@@ -113,6 +113,7 @@ static void lock_keys(struct txn_evaluation *eval) {
             make_lock(eval, puts ? TXN_LOCK_PUT : TXN_LOCK_DELETE, key->node.key);
         lock.value = key->staged_value;
         lock.meta = key->staged_meta;
+        lock.lifetime = key->staged_lifetime;
         lock.entries = txn_journal_pack(eval->apply, key);
         lock.journals = lock.entries.len > 0;
         if (!puts && eval->command->short_keys) txn_overlay_cache(overlay, key); /* for RELEASE */

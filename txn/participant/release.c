@@ -18,6 +18,7 @@ static enum status write_version(struct txn_evaluation *eval, struct txn_lock *l
     if (status != STATUS_OK) return status;
     txn_overlay_stage(overlay, key, puts ? MVCC_PUT : MVCC_DELETE, lock->value);
     key->staged_meta = lock->meta;
+    key->staged_lifetime.deadline_ms = txn_evaluation_deadline(eval, lock->lifetime, commit_ts);
     if (eval->noted_ts > 0 && slice_equal(lock->key, eval->command->part->anchor))
         txn_evaluation_stage_record(eval);
     status = txn_journal_unpack(overlay, key, lock->entries);

@@ -19,7 +19,8 @@
 #define TOO_MANY_EVENTS \
     "the events of this deletion, with their previous values, exceed the 64 MiB of one revision; "
 
-_Static_assert(sizeof(struct range_event) + 32 <= EVENT_BYTES, "with its place in a heap");
+_Static_assert(sizeof(struct range_event) <= EVENT_BYTES,
+               "a watcher gathers such a revision whole");
 /* A key is paid for twice, by the guard and by its deletion. */
 _Static_assert(2 * (ETCD_PART_WEIGHT + 2 * TXN_TRACKED_VALUE_BYTES_MAX / TXN_STEP_BYTES) <
                    TXN_COMMAND_STEPS_MAX,

@@ -85,7 +85,8 @@ static bool validate_own_steps(const struct ledger_transfer *transfer, struct bu
     }
     for (uint32_t i = 0; i < steps.op_count; i++) {
         ASSERT(!steps.ops[i].is_bookkeeping);
-        if (steps.ops[i].ttl_ms > 0) return REJECT(error, "a transfer's operations take no ttl");
+        if (txn_op_has_ttl(&steps.ops[i]))
+            return REJECT(error, "a transfer's operations take no ttl");
         struct slice key = steps.ops[i].key;
         struct slice start;
         struct slice end;

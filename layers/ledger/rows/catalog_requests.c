@@ -20,7 +20,7 @@ static bool gets_entries(struct arena *scratch, const struct router_request *get
 
 static bool puts_entry(struct arena *scratch, const struct txn_op *op) {
     struct ledger_catalog_entry entry;
-    return op->kind == TXN_OP_PUT && !op->tracked && op->ttl_ms == 0 &&
+    return op->kind == TXN_OP_PUT && !op->tracked && !txn_op_has_ttl(op) &&
            is_entry(scratch, op->key) && ledger_catalog_decode(scratch, op->value, 1, &entry);
 }
 

@@ -119,6 +119,8 @@ void range_store_set_settings(struct range_store *store, struct slice list) {}
 
 void range_store_set_informed(struct range_store *store) {}
 
+void range_store_hear_time(struct range_store *store, uint64_t wall_ms, uint64_t age_us) {}
+
 bool range_store_is_informed(const struct range_store *store) {
     return store->version != CLUSTER_VERSION_UNKNOWN;
 }

@@ -8,6 +8,7 @@
 #include "tests/sim/etcd/contest.h"
 #include "tests/sim/etcd/follower.h"
 #include "tests/sim/etcd/kv_clients.h"
+#include "tests/sim/etcd/limiters.h"
 #include "tests/sim/etcd/outage.h"
 #include "tests/sim/etcd/payer.h"
 #include "tests/sim/etcd/queuers.h"
@@ -40,6 +41,7 @@ struct run {
     struct gateway gateways[SIM_ROUTERS];
     struct tenant *tenants[TENANTS];
     struct sessions *sessions;
+    struct limiters *limiters;
     struct payer *payer;
     struct kv_clients *kv;
     struct repeater *repeater;
@@ -158,6 +160,7 @@ static void hurt(struct sim *sim, struct run *run) {
     for (uint32_t i = 0; i < TENANTS; i++)
         run->tenants[i] = tenant_new(sim, i);
     run->sessions = sessions_new(sim);
+    run->limiters = limiters_new(sim);
     run->payer = payer_new(sim);
     run->kv = kv_clients_new(sim);
     run->repeater = repeater_new(sim);
@@ -182,7 +185,7 @@ static bool all_had_their_turn(struct sim *sim) {
 }
 
 static bool sessions_have_ended(struct sim *sim) {
-    return sessions_are_done(run_of(sim)->sessions);
+    return sessions_are_done(run_of(sim)->sessions) && limiters_are_done(run_of(sim)->limiters);
 }
 
 static bool line_is_empty(struct sim *sim) {
@@ -251,6 +254,7 @@ uint64_t sim_etcd_run(struct sim *sim) {
     for (uint32_t i = 0; i < TENANTS; i++)
         tenant_free(run->tenants[i]);
     sessions_free(run->sessions);
+    limiters_free(run->limiters);
     payer_free(run->payer);
     kv_clients_free(run->kv);
     repeater_free(run->repeater);

@@ -1,4 +1,5 @@
 #include "tests/sim/etcd/sessions.h"
+#include "txn/ttl/lifetime.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,6 +10,7 @@
 #define TIMEOUT_US 3000000U
 
 #define RULE_EARLY "no key goes before its ttl"
+#define FAR_MS 20000U /* only a wild clock puts a deadline so far ahead */
 
 /* Each step is repeated until it is answered. */
 enum step { WRITE, READ, DONE };
@@ -59,10 +61,28 @@ static void on_written(void *ctx, const struct router_reply *reply) {
 /* A reaper's clock may run fast. */
 static void check_absence(const struct client *client, struct slice key) {
     const uint64_t age_us = client->sim->now_us - client->sent_us;
-    if (client->ttl_ms == 0 || age_us < client->ttl_ms * 900)
+    const uint64_t excused_us = 1000 * sim_expiry_early_ms(client->sim);
+    if (client->ttl_ms == 0 || age_us + excused_us < client->ttl_ms * 900)
         sim_broken(client->sim, RULE_EARLY,
                    "%.*s has a ttl of %" PRIu64 " ms, and is gone after %" PRIu64 " us",
                    (int)key.len, (const char *)key.data, client->ttl_ms, age_us);
+}
+
+/* Returns whether it lies far ahead. */
+static bool check_deadline(const struct client *client, const struct range_row *row) {
+    struct sim *sim = client->sim;
+    const uint64_t deadline_ms = row->meta.deadline_ms;
+    const uint64_t now_ms = sim_wall_ms(sim);
+    const uint64_t sent_ms = now_ms - (sim->now_us - client->sent_us) / 1000;
+    const uint64_t slack_ms = 2 * (uint64_t)TXN_CLOCK_SLACK_MS;
+    if (deadline_ms == 0) return false;
+    if (client->ttl_ms == 0 ||
+        deadline_ms + slack_ms + sim_expiry_early_ms(sim) < sent_ms + client->ttl_ms ||
+        deadline_ms > now_ms + client->ttl_ms + slack_ms + sim_expiry_late_ms(sim))
+        sim_broken(sim, "a deadline is counted from the commit",
+                   "%s was put at %" PRIu64 " for %" PRIu64 " ms, and at %" PRIu64 " has %" PRIu64,
+                   client->names[0], sent_ms, client->ttl_ms, now_ms, deadline_ms);
+    return deadline_ms > now_ms + FAR_MS;
 }
 
 static void on_read(void *ctx, const struct router_reply *reply) {
@@ -73,15 +93,18 @@ static void on_read(void *ctx, const struct router_reply *reply) {
         return;
     }
     uint32_t left = 0;
+    bool is_far = false;
     for (uint32_t i = 0; i < client->key_count; i++) {
         left += reply->rows[i].version > 0;
         if (reply->rows[i].version == 0) check_absence(client, client->keys[i]);
+        is_far |= check_deadline(client, &reply->rows[i]);
     }
     const bool has_stayed = client->ttl_ms == 0 && sim->now_us > client->sent_us + 10 * POLL_US;
-    if (has_stayed || (sim->hurting && (left == 0 || (client->ttl_ms > 0 && sim_chance(sim, 400)))))
+    if (has_stayed || (is_far && sim->hurting) ||
+        (sim->hurting && (left == 0 || (client->ttl_ms > 0 && sim_chance(sim, 400)))))
         begin_write(client);
     else
-        go(client, left == 0 ? DONE : READ, POLL_US);
+        go(client, left == 0 || is_far ? DONE : READ, POLL_US);
 }
 
 static void send_write(struct client *client, struct sim_router *router, uint64_t now_us) {

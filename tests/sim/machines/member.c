@@ -354,6 +354,8 @@ static void receive_heartbeat(struct sim_member *member, const struct sim_messag
         body->range_ids_first = reply.range_ids_first;
         body->range_ids_count = reply.range_ids_count;
         body->permitted_ts = reply.permitted_ts;
+        body->wall_ms = reply.wall_ms;
+        body->asked_us = asked->asked_us;
         body->phase = reply.phase;
         copy_role(reply.role_copy, &body->lists->role_copy);
         body->all_current = reply.all_current;

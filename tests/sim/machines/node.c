@@ -202,6 +202,7 @@ void sim_node_open(struct sim_node *node) {
     static const uint64_t shared_log_bytes[] = {0, 600, 2000, 8000, 30000};
     store_config.shared_log_bytes = config->workers * shared_log_bytes[store_config.seed % 5];
     store_config.resting_leads_min = (uint32_t)(store_config.seed % 3);
+    store_config.expiring_bytes = store_config.seed % 11 < 4 ? 400 : 0;
     if (store_config.seed % 7 < 3) store_config.snapshot_bytes_per_s = 0;
     store_config.protected_prefix = &ledger_protected_prefix;
     vary_settings(node->host.sim, &store_config);

@@ -89,6 +89,7 @@ static void send_heartbeat(struct sim_node *node) {
     body->stored_phase = phase_of(&node->stored_role);
     body->range_ids_wanted = range_store_ids_wanted(node->store);
     body->wall_ms = clock_wall_ms(&node->host.clock);
+    body->asked_us = sim_host_now_us(&node->host);
     body->number = storage_synced_sequence(node->host.engine);
     body->refusal_count = range_store_take_refusals(node->store, body->lists->refusals);
     node->orders_ended = range_store_orders_ended(node->store);
@@ -254,6 +255,9 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
         range_store_create(node->store, &body->lists->creates[i].descriptor,
                            body->lists->creates[i].campaign);
     range_store_set_settings(node->store, slice_from_buf(&body->lists->settings));
+    const uint64_t age_us = sim_host_now_us(&node->host) - body->asked_us;
+    sim_rules_time_heard(sim, node, body->wall_ms, age_us);
+    range_store_hear_time(node->store, body->wall_ms, age_us);
     range_store_set_version(node->store, sim_version_in_force(node->host.sim, body->range_version));
     follow_verdict(node, &body->unfit);
     follow_history(node, body);

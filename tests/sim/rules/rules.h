@@ -90,6 +90,7 @@ struct call_rules {
     enum range_read_mode read_mode;
     uint64_t max_age_ms; /* 0: none is asked for */
     uint64_t wall_ms;    /* of the node, when it came */
+    uint64_t true_ms;    /* the time of day then */
     uint64_t floor;      /* highest index of the range applied anywhere when it came */
     uint64_t floor_ts;   /* newest timestamp that placement had given to anybody when it came */
     bool part;           /* of a transaction: it may be asked twice, and tells of what was */
@@ -127,6 +128,11 @@ struct key_rules {
 };
 
 struct sim_rules {
+    /* The most by which a node's and placement's clock were both ahead, or both behind; and by
+     * which either was. */
+    struct {
+        uint64_t both_ahead_ms, both_behind_ms, one_ahead_ms, one_behind_ms;
+    } clocks;
     struct key_rules keys[SIM_RANGES_MAX]; /* the first of each group */
     struct placed_rules placed;
     bool history_broken; /* by an unsafe recovery, so Raft's guarantees are no longer judged */
@@ -234,5 +240,10 @@ void sim_rules_lock_waits(struct sim *sim, const struct range_replica *replica);
 /* The first row of a span of `data`, or its deletion if a clear up to `at` hides it. */
 bool sim_rules_peek(const struct sim_node *node, const struct storage_span *span, uint64_t at,
                     struct buf *ret_key, struct buf *ret_row);
+
+/* ---- rules_expiry.c ---- */
+
+void sim_rules_expiry_read(struct sim *sim, const struct sim_node *node,
+                           const struct call_rules *call, const struct range_reply *reply);
 
 #endif

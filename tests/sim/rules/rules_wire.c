@@ -334,6 +334,7 @@ void sim_rules_requests(struct sim *sim, const struct sim_node *node, const stru
             .claim = request.kind == RANGE_GET && request.claim,
             .max_age_ms = request.max_age_ms,
             .wall_ms = clock_wall_ms(&node->host.clock),
+            .true_ms = sim_wall_ms(sim),
             .floor = RANGE_INITIAL_INDEX +
                      sim->rules->ranges[sim_range_slot(sim, range_id)].applied_count,
             .floor_ts = sim->rules->last_timestamp,
@@ -413,6 +414,7 @@ void sim_rules_replies(struct sim *sim, const struct sim_node *node, const struc
         if (reply.kind == RANGE_WRITE) check_write(sim, node, call, &reply);
         /* Without leases that hold, clients know which reads had none. */
         bool read = (reply.kind == RANGE_GET && !call->claim) || reply.kind == RANGE_SCAN;
+        if (read) sim_rules_expiry_read(sim, node, call, &reply);
         if (read && !sim->config.leases_fail && !sim->rules->history_broken)
             check_read(sim, node, call, &reply);
     }
