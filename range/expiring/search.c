@@ -60,12 +60,16 @@ static void run(struct range_disk_read *base, uint32_t part) {
 }
 
 static void done(struct range_disk_read *base, struct range_replica *replica) {
-    const struct page *page = page_of(base);
+    struct page *page = page_of(base);
     struct range_replica_expiring *own = replica->expiring;
     for (struct decoder in = decoder_make(slice_from_buf(&page->found)); decoder_left(&in) > 0;) {
         struct range_deadline found = {.key = decode_bytes(&in)};
         found.deadline_ms = decode_varint(&in);
         found.value_bytes = decode_varint(&in);
+        if (!range_index_has_room(replica->worker)) {
+            buf_assign(&page->next, found.key);
+            break;
+        }
         range_index_offer(replica, &found);
     }
     own->horizon_ms = min_u64(own->horizon_ms, page->horizon_ms);

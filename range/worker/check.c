@@ -55,6 +55,18 @@ static void check_reads(const struct range_replica *replica) {
     if (reads) ASSERT(!list_empty(&replica->reads->in_reading));
 }
 
+/* Whatever there is to do has an alarm, or a place in a queue (expiring/internal.h). */
+static void check_expiring(const struct range_replica *replica) {
+    const struct range_replica_expiring *own = replica->expiring;
+    const bool is_served = own->command || !list_empty(&own->in_due);
+    const bool has_alarm = own->alarm.slot != 0;
+    ASSERT_CMP(own->by_key.count, ==, own->by_time.count);
+    ASSERT(own->waiter_count == 0 || is_served);
+    ASSERT(own->by_key.count == 0 || is_served || has_alarm);
+    ASSERT(own->horizon_ms == RANGE_NEVER_MS || has_alarm || !list_empty(&own->in_searching));
+    ASSERT(replica->leads || (own->by_key.count == 0 && !is_served && !has_alarm));
+}
+
 /* The descriptor, the configuration as kept here, and the core's are the same. A snapshot takes
  * effect in the core before it is installed. */
 static void check_membership(const struct range_replica *replica) {
@@ -138,6 +150,7 @@ void range_check(const struct range_replica *replica) {
     ASSERT_CMP(replica->commands->pending_bytes, ==, check_commands(replica));
     check_work(replica);
     check_reads(replica);
+    check_expiring(replica);
 }
 
 /* What the last turn did for reads, and its last round for commands: one command may pass the bound

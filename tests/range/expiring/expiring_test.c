@@ -113,15 +113,15 @@ Test(range_expiring, a_key_has_the_ttl_of_its_last_write) {
 Test(range_expiring, a_refresh_that_passes_the_command_keeps_its_key) {
     start();
     (void)solo_write(write_of(put("h", TTL_MS)));
-    solo_run_us(TTL_MS * MS);
+    solo_run_us((TTL_MS + TXN_DUE_MS - 20) * MS);
     solo.peers_held = true;
     const struct range_reply *refresh = solo_ask(write_of(put("h", TTL_MS)));
-    solo_run_us(300 * MS);
+    solo_run_us(40 * MS);
     cr_assert_not_null(solo_replica(SOLO_MIDDLE)->expiring->command);
     solo_resume();
     SOLO_EXPECT(refresh, RANGE_REPLY_OK);
     cr_assert(is_there("h"));
-    solo_run_us((TTL_MS + 100) * MS);
+    solo_run_us((TTL_MS + 400) * MS);
     cr_assert_not(is_there("h"));
 }
 

@@ -7,6 +7,14 @@ static struct range_pending *pending_at(const struct range_worker *worker, size_
     return CONTAINER_OF(worker->clients->deadlines.entries[i].node, struct range_pending, deadline);
 }
 
+static void count_overdue_waiters(const struct range_worker *worker, int32_t refs) {
+    LIST_FOR_EACH (node, &worker->all) {
+        const struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
+        for (uint32_t i = 0; i < replica->expiring->waiter_count; i++)
+            replica->expiring->waiters[i].client->refs += (uint32_t)refs;
+    }
+}
+
 /* Takes the references of all pending requests away, finds none left, and gives them back. */
 static void check_references(struct range_worker *worker) {
     struct range_worker_clients *clients = worker->clients;
@@ -17,9 +25,11 @@ static void check_references(struct range_worker *worker) {
         if (pending->frame && --pending->frame->refs == 0 && pending->frame->session)
             held_bytes += pending->frame->link.bytes;
     }
+    count_overdue_waiters(worker, -1);
     ASSERT_CMP(clients->held_bytes, ==, held_bytes);
     for (struct idmap_node *node = NULL; (node = idmap_next(&clients->by_session, node));)
         ASSERT_CMP(CONTAINER_OF(node, struct range_client, by_session)->refs, ==, 0);
+    count_overdue_waiters(worker, 1);
     for (size_t i = 0; i < clients->deadlines.count; i++)
         ASSERT(!pending_at(worker, i)->frame || pending_at(worker, i)->frame->refs == 0);
     for (size_t i = 0; i < clients->deadlines.count; i++) {
