@@ -41,9 +41,14 @@ void range_no_deadlines_apply(struct range_replica *replica, const struct raft_e
 
 /* ---- overdue.c ---- */
 
-/* Any thread. Whether one of the rows is overdue at that time of the steady clock. */
-bool range_overdue_is_shown(const struct range_store *store, const struct range_reply *reply,
-                            uint64_t now_us);
+/* The `present_us` of a read that has come at `arrived_us`. */
+static inline uint64_t range_overdue_present_us(const struct range_request *read, uint64_t arrived_us) {
+    if (read->read_mode < RANGE_READ_STALE || read->at == RANGE_AT_NOW) return arrived_us;
+    return read->fresh_us > 0 && read->fresh_us < arrived_us ? arrived_us - read->fresh_us : 0;
+}
+
+/* Any thread. Whether one of the rows was overdue at the reply's `present_us`. */
+bool range_overdue_is_shown(const struct range_store *store, const struct range_reply *reply);
 /* Sends the rows of a GET, whose `keys` are given, or of a SCAN. If they are to show the present
  * and have an overdue key, the answer is AGAIN instead, once that key has had its chance to go.
  * `replica` is NULL if it has left the worker. */

@@ -13,9 +13,10 @@ static bool is_overdue(const struct range_row *row, uint64_t now_ms) {
     return row->meta.deadline_ms > 0 && row->meta.deadline_ms + TXN_OVERDUE_MS <= now_ms;
 }
 
-bool range_overdue_is_shown(const struct range_store *store, const struct range_reply *reply,
-                            uint64_t now_us) {
-    const uint64_t now_ms = range_time_least_ms(store, now_us);
+/* What expires while a slow read is under way does not count, or that read would never end. */
+bool range_overdue_is_shown(const struct range_store *store, const struct range_reply *reply) {
+    if (reply->present_us == 0) return false;
+    const uint64_t now_ms = range_time_least_ms(store, reply->present_us);
     for (uint32_t i = 0; i < reply->row_count; i++)
         if (is_overdue(&reply->rows[i], now_ms)) return true;
     return reply->first_to_expire && is_overdue(reply->first_to_expire, now_ms);
@@ -49,8 +50,8 @@ static bool can_commit(const struct range_replica *replica) {
 /* ---- reads ---- */
 
 /* True: the key can go. One that a split has taken away is for its new range to judge. */
-static bool hasten(struct range_replica *replica, struct slice key, const struct range_row *row) {
-    if (!is_overdue(row, range_expiring_now_ms(replica->worker))) return false;
+static bool hasten(struct range_replica *replica, struct slice key, const struct range_row *row, uint64_t now_ms) {
+    if (!is_overdue(row, now_ms)) return false;
     if (!range_descriptor_contains(&replica->descriptor, key)) return true;
     if (range_expiring_is_held(replica, key, row->meta.deadline_ms)) return false;
     range_index_hasten(replica,
@@ -61,18 +62,17 @@ static bool hasten(struct range_replica *replica, struct slice key, const struct
 static bool hasten_all(struct range_replica *replica, const struct slice *keys,
                        const struct range_reply *reply) {
     const struct range_row *first = reply->first_to_expire;
-    bool any = first && hasten(replica, first->key, first);
+    const uint64_t now_ms = range_time_least_ms(replica->worker->store, reply->present_us);
+    bool any = first && hasten(replica, first->key, first, now_ms);
     for (uint32_t i = 0; i < reply->row_count; i++)
-        any |= hasten(replica, keys ? keys[i] : reply->rows[i].key, &reply->rows[i]);
+        any |= hasten(replica, keys ? keys[i] : reply->rows[i].key, &reply->rows[i], now_ms);
     return any;
 }
 
 void range_overdue_reply(struct range_worker *worker, struct range_replica *replica,
                          struct range_session *session, const struct slice *keys,
                          const struct range_reply *reply) {
-    const bool is_late = reply->is_current &&
-                         range_overdue_is_shown(worker->store, reply, worker->now_us) &&
-                         range_expires_keys(worker->store);
+    const bool is_late = range_overdue_is_shown(worker->store, reply) && range_expires_keys(worker->store);
     const bool leads = replica && replica->leads;
     if (is_late && leads && can_commit(replica) && hasten_all(replica, keys, reply)) {
         wait_for_command(replica, session, reply->call_id);

@@ -6,8 +6,9 @@
  *             with bit 2 of the flags: sample_bytes varint, not 0
  *             mode := read_mode u8 (with bit 7: a stale one with a greatest age; with bit 5: a
  *                     linearizable one or one at a timestamp that a follower may serve; with
- *                     bit 3: a linearizable GET that is part of a batch) ‖
- *                     at u64, only for RANGE_READ_AT ‖ greatest age in ms, varint, only with bit 7
+ *                     bit 3: a linearizable GET that is part of a batch, or a fresh timestamp) ‖
+ *                     at u64, only for RANGE_READ_AT ‖ fresh_us varint, only if that is fresh ‖
+ *                     greatest age in ms, varint, only with bit 7
  *             A GET may have a claim instead of a mode: 0x40 ‖ action u8 ‖ claim_flag u8 ‖
  *             priority zigzag ‖ age varint ‖ request id (varint length, bytes) ‖
  *             with bit 2 of the flags: sleepers varint, not 0
@@ -53,6 +54,7 @@
 #define MODE_FOLLOWER 0x20u
 #define MODE_RECORD 0x10U
 #define MODE_PART 0x08U
+#define MODE_FRESH 0x08U
 #define WATCH_PREVIOUS_VALUES 1u
 
 void range_frame_begin(struct buf *frame) {
@@ -73,8 +75,9 @@ static void encode_read_mode(struct buf *frame, const struct range_request *requ
     bool limited = request->read_mode == RANGE_READ_STALE && request->max_age_ms > 0;
     encode_u8(frame, (uint8_t)(request->read_mode | (limited ? MODE_MAX_AGE : 0) |
                                (request->follower ? MODE_FOLLOWER : 0) |
-                               (request->is_part ? MODE_PART : 0)));
+                               (request->is_part ? MODE_PART : 0) | (request->fresh_us > 0 ? MODE_FRESH : 0)));
     if (request->read_mode == RANGE_READ_AT) encode_u64(frame, request->at);
+    if (request->fresh_us > 0) encode_varint(frame, request->fresh_us);
     if (limited) encode_varint(frame, request->max_age_ms);
 }
 
@@ -232,6 +235,8 @@ static void decode_read_mode(struct decoder *in, uint8_t mode, struct range_requ
     }
     request->is_part = request->kind == RANGE_GET && mode == (RANGE_READ_LINEARIZABLE | MODE_PART);
     if (request->is_part) mode = RANGE_READ_LINEARIZABLE;
+    const bool is_fresh = mode == (RANGE_READ_AT | MODE_FRESH);
+    if (is_fresh) mode = RANGE_READ_AT;
     request->follower = mode == (RANGE_READ_LINEARIZABLE | MODE_FOLLOWER) ||
                         mode == (RANGE_READ_AT | MODE_FOLLOWER);
     if (request->follower) mode &= (uint8_t)~MODE_FOLLOWER;
@@ -239,6 +244,8 @@ static void decode_read_mode(struct decoder *in, uint8_t mode, struct range_requ
     request->read_mode = (enum range_read_mode)mode;
     if (mode == RANGE_READ_AT) request->at = decode_u64(in);
     if (mode == RANGE_READ_AT && request->at == 0) in->failed = true; /* before everything */
+    if (is_fresh) request->fresh_us = decode_varint(in);
+    if (is_fresh && request->fresh_us == 0) in->failed = true;
 }
 
 static const struct range_claim *decode_claim(struct decoder *in, struct arena *arena) {

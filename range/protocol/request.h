@@ -100,7 +100,10 @@ struct range_request {
      * which timestamps its rows hold. Since cluster version 11. */
     bool is_part;
     uint64_t issued_ts; /* within a node: the newest timestamp that it knew when the request came */
-    bool was_at_now;    /* likewise: `at` has been made for this read */
+    uint64_t present_us; /* likewise: as in its reply */
+    /* READ_AT; not 0: `at` was made for this very call so long ago. If a key was overdue by then,
+     * the answer is AGAIN, and the call needs a new timestamp. Since cluster version 11. */
+    uint64_t fresh_us;
     /* The body is folded, and the router takes folded replies. */
     bool short_keys;
     /* WRITE: its sender has locked for update what it writes, so it waits for no such lock. */
@@ -232,9 +235,9 @@ struct range_reply {
      * to `as_of`. That may be none. */
     bool is_part;
     uint64_t since_ts;
-    /* Within a node: it is to show the present, and so no key that is overdue. A count has the row
-     * with the first deadline, without its value, or NULL. */
-    bool is_current;
+    /* Within a node: it must show no key that was overdue at this time of the steady clock; 0: it
+     * may. A count has the row with the first deadline, without its value, or NULL. */
+    uint64_t present_us;
     const struct range_row *first_to_expire;
     struct txn_outcome outcome; /* WRITE */
     /* DESCRIBE: of a leader that may have been followed by another meanwhile. What is done about it

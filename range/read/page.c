@@ -83,7 +83,7 @@ static bool add_version(void *ctx, struct slice key, const struct mvcc_version *
     struct range_page *page = ctx;
     if (page->reply->count_only) {
         page->reply->count++;
-        if (page->reply->is_current) note_deadline(page, key, version->meta.deadline_ms);
+        if (page->reply->present_us > 0) note_deadline(page, key, version->meta.deadline_ms);
         return true;
     }
     const struct range_row row = {.key = key,

@@ -139,9 +139,8 @@ static bool serve(struct visit *visit, struct range_permit *permit,
     if (request->is_part) reply.as_of = max_u64(visit->issued_ts, replica->applied.last_commit_ts);
     if (!fits_replica(visit, replica, request)) return false;
     if (!(request->kind == RANGE_GET ? get : scan)(visit, permit, request, &reply)) return false;
-    if (replica->range_state.has_deadlines && request->read_mode != RANGE_READ_AT &&
-        range_overdue_is_shown(visit->store, &reply, visit->now_us))
-        return false;
+    reply.present_us = range_overdue_present_us(request, visit->now_us);
+    if (replica->range_state.has_deadlines && range_overdue_is_shown(visit->store, &reply)) return false;
     if (visit->replies.len == 0) range_frame_begin(&visit->replies);
     range_reply_encode(&visit->replies, &reply);
     return true;

@@ -92,7 +92,7 @@ struct range_pending {
     uint64_t lock_bytes;           /* a prewrite: reserved in the table of locks */
     uint64_t to_node;              /* TRANSFER */
     uint64_t at;                   /* READ: its timestamp; 0: the newest state */
-    uint64_t issued_ts;            /* READ: as in range_request */
+    uint64_t issued_ts, present_us; /* READ: as in range_request */
     uint64_t answer; /* READ, in worker->reads->timed: the oracle's answer that it waits for */
 };
 

@@ -418,6 +418,7 @@ static struct range_pending *make_pending_read(const struct admission *call) {
     struct range_pending *pending = make_pending(call, RANGE_PENDING_READ);
     pending->bytes = call->call;
     pending->issued_ts = call->request.issued_ts;
+    pending->present_us = call->request.present_us;
     pending->quorum = call->request.read_mode == RANGE_READ_INDEX;
     return pending;
 }
@@ -705,6 +706,7 @@ static void admit_call(struct admission *call) {
     }
     if (!check_barred(call)) return;
     bool reads = call->request.kind == RANGE_GET || call->request.kind == RANGE_SCAN;
+    if (reads) call->request.present_us = range_overdue_present_us(&call->request, call->frame->arrived_us);
     bool is_behind = reads && !call->replica->leads && range_apply_keep_up(call->replica);
     if (reads && is_stale_read(call)) {
         admit_stale_read(call, is_behind);

@@ -28,6 +28,7 @@ static enum status on_ok(struct router_part *part, const struct range_reply *rep
     if (call->at == RANGE_AT_NOW) {
         call->at = reply->as_of;
         call->has_chosen_at = true;
+        call->chosen_us = call->router->now_us;
         if (call->op == ROUTER_GET) router_get_release(call);
     }
     router_overload_served(part);
@@ -234,6 +235,22 @@ static void on_invalid(struct router_part *part, const struct range_reply *reply
         router_part_refuse(part, ROUTER_INVALID, reply->text);
 }
 
+/* A snapshot from before an overdue key's deletion would show that key for ever. */
+static void on_again(struct router_part *part) {
+    struct router_call *call = part->call;
+    hear_leader(part);
+    if (call->chosen_us == 0) {
+        router_part_pause(part, 0);
+    } else if (call->op == ROUTER_SCAN && call->ahead.is_question) {
+        router_call_fail(call, ROUTER_UNAVAILABLE, SLICE_LITERAL("its scan asks again itself"));
+    } else {
+        call->chosen_us = 0;
+        call->at = RANGE_AT_NOW;
+        call->stale_seen = false;
+        router_part_ready(call->op == ROUTER_GET ? router_get_start_over(call) : router_scan_start_over(call));
+    }
+}
+
 static bool refuses_to_serve(enum range_reply_code code) {
     return code == RANGE_REPLY_NOT_LEADER || code == RANGE_REPLY_NO_RANGE ||
            code == RANGE_REPLY_UNAVAILABLE;
@@ -296,8 +313,7 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
         on_busy(part, reply);
         return STATUS_OK;
     case RANGE_REPLY_AGAIN:
-        hear_leader(part);
-        router_part_pause(part, 0);
+        on_again(part);
         return STATUS_OK;
     case RANGE_REPLY_TIMEOUT:
         /* The node's clock was a little faster: the call's own deadline answers it. */

@@ -58,6 +58,17 @@ bool router_scan_begin(struct router_call *call, const struct router_request *re
     return true;
 }
 
+struct router_part *router_scan_start_over(struct router_call *call) {
+    router_ahead_end(call);
+    *(call->reverse ? &call->end : &call->start) = call->from;
+    call->ahead.short_pieces = 0;
+    call->row_count = 0;
+    call->row_bytes = 0;
+    call->count = 0;
+    call->advanced = false;
+    return router_call_renew_part(call);
+}
+
 void router_scan_cut(const struct route *route, bool narrowed, struct slice *start,
                      struct slice *end) {
     const struct slice route_start = slice_from_buf(&route->descriptor.start);

@@ -152,7 +152,9 @@ static void start_question(struct router_ahead_piece *piece) {
                                            .row_limit = call->row_limit - call->row_count,
                                            .byte_limit = (uint32_t)piece->row_bytes_max};
     piece->question = router_call_start(call->router, &request, CALL_STEP, 0, on_answer, piece);
-    if (piece->question) piece->question->ahead.is_question = true;
+    if (!piece->question) return;
+    piece->question->ahead.is_question = true;
+    piece->question->chosen_us = call->chosen_us;
 }
 
 static bool ask_next(struct router_call *call) {

@@ -1,4 +1,4 @@
-/* Keys with a ttl over real stores: they share leases and commits, and end on time. */
+/* Keys with a ttl before cluster version 11: they share leases and commits, and end on time. */
 #include <stdio.h>
 
 #include "leases/call.h"
@@ -9,7 +9,7 @@
 #define DAY_MS UINT64_C(86400000)
 
 static void start(void) {
-    rig_start(1);
+    rig_start_at(1, 10);
     cr_assert_str_eq(rig_get("a"), ""); /* so the router has the map */
 }
 
@@ -312,7 +312,6 @@ Test(expiring, a_caller_that_repeats_such_a_put_does_not_prolong_the_turn) {
 
 Test(expiring, what_cannot_expire_is_refused) {
     struct txn_op add = {.kind = TXN_OP_ADD, .key = S("n"), .delta = 1, .maximum = INT64_MAX};
-    expect_invalid((struct txn_op[]){put("n", 1000), add}, 2, "a counter cannot expire");
     expect_invalid((struct txn_op[]){put("n", 999)}, 1, "from 1 to");
     const struct txn_command reserve = {.op_count = 1, .ops = &add};
     const struct txn_op step = put("a", 1000);
@@ -321,7 +320,7 @@ Test(expiring, what_cannot_expire_is_refused) {
             ->reply.code,
         ROUTER_INVALID);
     add.ttl_ms = 1000;
-    expect_invalid(&add, 1, "a counter cannot expire");
+    expect_invalid(&add, 1, "finalize");
     cr_assert_eq(rig_rows(), 0);
 }
 

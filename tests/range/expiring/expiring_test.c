@@ -205,6 +205,17 @@ Test(range_expiring, reads_of_the_present_wait_for_an_overdue_key_and_others_do_
     }
 }
 
+Test(range_expiring, a_fresh_snapshot_minds_only_what_was_overdue_when_it_was_made) {
+    start();
+    let_it_be_overdue("h");
+    struct range_request read = solo_get_at("h", newest("h").commit_ts);
+    read.fresh_us = 1000 * MS;
+    SOLO_EXPECT(solo_ask(read), RANGE_REPLY_OK);
+    read.fresh_us = 1;
+    SOLO_EXPECT(solo_ask(read), RANGE_REPLY_AGAIN);
+    cr_assert_not(is_there("h"));
+}
+
 Test(range_expiring, writes_that_look_at_an_overdue_key_come_after_its_expiry) {
     struct txn_guard guards[] = {{.kind = TXN_GUARD_EXISTS, .key = SLICE_LITERAL("h")},
                                  {.kind = TXN_GUARD_VERSION, .key = SLICE_LITERAL("h")}};
