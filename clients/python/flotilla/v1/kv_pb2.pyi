@@ -297,20 +297,24 @@ class EstimateResponse(_message.Message):
     def __init__(self, bytes: _Optional[int] = ..., rows: _Optional[int] = ...) -> None: ...
 
 class Event(_message.Message):
-    __slots__ = ["deleted", "key", "previous_value", "previous_version", "value", "version"]
+    __slots__ = ["deleted", "expired", "expires_at_ms", "key", "previous_value", "previous_version", "value", "version"]
     DELETED_FIELD_NUMBER: _ClassVar[int]
+    EXPIRED_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_AT_MS_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     PREVIOUS_VALUE_FIELD_NUMBER: _ClassVar[int]
     PREVIOUS_VERSION_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     deleted: bool
+    expired: bool
+    expires_at_ms: int
     key: bytes
     previous_value: bytes
     previous_version: int
     value: bytes
     version: int
-    def __init__(self, key: _Optional[bytes] = ..., version: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., previous_version: _Optional[int] = ..., previous_value: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., version: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., previous_version: _Optional[int] = ..., previous_value: _Optional[bytes] = ..., expired: bool = ..., expires_at_ms: _Optional[int] = ...) -> None: ...
 
 class GetRequest(_message.Message):
     __slots__ = ["at", "key", "max_age_ms", "mode"]
@@ -325,16 +329,18 @@ class GetRequest(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., mode: _Optional[_Union[ReadMode, str]] = ..., at: _Optional[int] = ..., max_age_ms: _Optional[int] = ...) -> None: ...
 
 class GetResponse(_message.Message):
-    __slots__ = ["as_of", "found", "value", "version"]
+    __slots__ = ["as_of", "expires_at_ms", "found", "value", "version"]
     AS_OF_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_AT_MS_FIELD_NUMBER: _ClassVar[int]
     FOUND_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     as_of: int
+    expires_at_ms: int
     found: bool
     value: bytes
     version: int
-    def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., as_of: _Optional[int] = ...) -> None: ...
+    def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., as_of: _Optional[int] = ..., expires_at_ms: _Optional[int] = ...) -> None: ...
 
 class GiveBack(_message.Message):
     __slots__ = ["delta", "if_exists", "key", "wide_delta"]
@@ -554,10 +560,12 @@ class LookUpResponse(_message.Message):
     def __init__(self, found: bool = ..., outcome: _Optional[_Union[WriteResponse, _Mapping]] = ...) -> None: ...
 
 class Operation(_message.Message):
-    __slots__ = ["add", "clear", "insert", "key", "max", "may_damage_ledgers", "min", "put", "remove", "ttl_ms"]
+    __slots__ = ["add", "clear", "expires_at_ms", "insert", "keep_ttl", "key", "max", "may_damage_ledgers", "min", "put", "remove", "ttl_ms"]
     ADD_FIELD_NUMBER: _ClassVar[int]
     CLEAR_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_AT_MS_FIELD_NUMBER: _ClassVar[int]
     INSERT_FIELD_NUMBER: _ClassVar[int]
+    KEEP_TTL_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     MAX_FIELD_NUMBER: _ClassVar[int]
     MAY_DAMAGE_LEDGERS_FIELD_NUMBER: _ClassVar[int]
@@ -567,7 +575,9 @@ class Operation(_message.Message):
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     add: Add
     clear: Clear
+    expires_at_ms: int
     insert: bytes
+    keep_ttl: bool
     key: bytes
     max: int
     may_damage_ledgers: bool
@@ -575,7 +585,7 @@ class Operation(_message.Message):
     put: bytes
     remove: Remove
     ttl_ms: int
-    def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ..., clear: _Optional[_Union[Clear, _Mapping]] = ..., may_damage_ledgers: bool = ..., ttl_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ..., clear: _Optional[_Union[Clear, _Mapping]] = ..., may_damage_ledgers: bool = ..., ttl_ms: _Optional[int] = ..., expires_at_ms: _Optional[int] = ..., keep_ttl: bool = ...) -> None: ...
 
 class Outcome(_message.Message):
     __slots__ = ["absent_at_anchor", "ended", "key", "lease_ended", "refusal", "replayed", "result", "standby", "state", "steps_differed", "text", "version"]
@@ -757,17 +767,21 @@ class RoleResponse(_message.Message):
     def __init__(self, promoted_at: _Optional[int] = ..., switched: bool = ..., unproven: bool = ..., cluster_version: _Optional[int] = ..., reached: _Optional[int] = ..., drill: bool = ...) -> None: ...
 
 class Row(_message.Message):
-    __slots__ = ["key", "value", "version"]
+    __slots__ = ["expires_at_ms", "key", "lease", "value", "version"]
+    EXPIRES_AT_MS_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    expires_at_ms: int
     key: bytes
+    lease: int
     value: bytes
     version: int
-    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., lease: _Optional[int] = ..., expires_at_ms: _Optional[int] = ...) -> None: ...
 
 class ScanRequest(_message.Message):
-    __slots__ = ["at", "byte_limit", "claim", "end", "keys_only", "max_age_ms", "mode", "page_token", "per_range", "reverse", "row_limit", "start"]
+    __slots__ = ["at", "byte_limit", "claim", "end", "keys_only", "max_age_ms", "mode", "page_token", "per_range", "reverse", "row_limit", "start", "with_leases"]
     AT_FIELD_NUMBER: _ClassVar[int]
     BYTE_LIMIT_FIELD_NUMBER: _ClassVar[int]
     CLAIM_FIELD_NUMBER: _ClassVar[int]
@@ -780,6 +794,7 @@ class ScanRequest(_message.Message):
     REVERSE_FIELD_NUMBER: _ClassVar[int]
     ROW_LIMIT_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
+    WITH_LEASES_FIELD_NUMBER: _ClassVar[int]
     at: int
     byte_limit: int
     claim: Claim
@@ -792,7 +807,8 @@ class ScanRequest(_message.Message):
     reverse: bool
     row_limit: int
     start: bytes
-    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., reverse: bool = ..., keys_only: bool = ..., row_limit: _Optional[int] = ..., byte_limit: _Optional[int] = ..., mode: _Optional[_Union[ReadMode, str]] = ..., at: _Optional[int] = ..., max_age_ms: _Optional[int] = ..., per_range: bool = ..., page_token: _Optional[bytes] = ..., claim: _Optional[_Union[Claim, _Mapping]] = ...) -> None: ...
+    with_leases: bool
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., reverse: bool = ..., keys_only: bool = ..., row_limit: _Optional[int] = ..., byte_limit: _Optional[int] = ..., mode: _Optional[_Union[ReadMode, str]] = ..., at: _Optional[int] = ..., max_age_ms: _Optional[int] = ..., per_range: bool = ..., page_token: _Optional[bytes] = ..., claim: _Optional[_Union[Claim, _Mapping]] = ..., with_leases: bool = ...) -> None: ...
 
 class ScanResponse(_message.Message):
     __slots__ = ["as_of", "cluster_version", "more", "next_page_token", "ranges_left", "resume", "rows"]
