@@ -58,13 +58,47 @@ func (e *IncompleteError) Is(target error) bool {
 // written. If a row is malformed or too large, it is the first behind those.
 func (c *Client) PutBulk(ctx context.Context,
 	rows func(yield func(key string, value []byte) bool)) (written int, _ error) {
+	return c.PutBulkRows(ctx, rowsOfPairs(rows), nil)
+}
+
+// PutBulkWithTTL is a PutBulk whose keys are deleted so long after their batch; see WithTTL.
+func (c *Client) PutBulkWithTTL(ctx context.Context,
+	rows func(yield func(key string, value []byte) bool), ttl time.Duration) (int, error) {
+	return c.PutBulkRows(ctx, rowsOfPairs(rows), &BulkOptions{TTL: greater(ttl, 1)}) // 0 is none
+}
+
+// BulkOptions apply to all rows of a PutBulkRows.
+type BulkOptions struct {
+	// Keys without an ExpiresAt are deleted so long after their batch. At least a second; 0: never.
+	TTL time.Duration
+}
+
+// PutBulkRows is a PutBulk of rows, such as Rows.All of a scan. Each keeps its ExpiresAt, and its
+// Version is ignored. The options may be nil.
+func (c *Client) PutBulkRows(ctx context.Context, rows func(yield func(Row) bool),
+	options *BulkOptions) (written int, _ error) {
 	if rows == nil {
 		return 0, nil
 	}
 	put := bulkPut{client: c, ctx: ctx, piece: &bulkPiece{}}
+	if options != nil {
+		put.ttl = options.TTL
+	}
+	if put.ttl != 0 && put.ttl < time.Second {
+		return 0, &IncompleteError{Cause: invalid("a time to live is at least a second")}
+	}
 	defer put.abandon() // if the iterator panics, the timer must not write behind the call
 	rows(put.take)
 	return put.finish()
+}
+
+func rowsOfPairs(pairs func(yield func(string, []byte) bool)) func(yield func(Row) bool) {
+	if pairs == nil {
+		return nil
+	}
+	return func(yield func(Row) bool) {
+		pairs(func(key string, value []byte) bool { return yield(Row{Key: key, Value: value}) })
+	}
 }
 
 // A bulkPut is the state of one PutBulk. The iterator fills its piece, and a timer writes a piece
@@ -72,6 +106,7 @@ func (c *Client) PutBulk(ctx context.Context,
 type bulkPut struct {
 	client *Client
 	ctx    context.Context
+	ttl    time.Duration // of rows without a deadline; 0: none
 
 	mutex          sync.Mutex // guards the rest; the iterator waits here during a flush
 	piece          *bulkPiece
@@ -80,7 +115,7 @@ type bulkPut struct {
 }
 
 // take is the iterator's yield.
-func (b *bulkPut) take(key string, value []byte) bool {
+func (b *bulkPut) take(row Row) bool {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	if b.failed == nil {
@@ -90,7 +125,7 @@ func (b *bulkPut) take(key string, value []byte) bool {
 		return false
 	}
 	piece := b.piece
-	if b.badRow = piece.add(key, value); b.badRow != nil {
+	if b.badRow = piece.add(row); b.badRow != nil {
 		return false
 	}
 	if piece.rows == 1 {
@@ -138,7 +173,8 @@ func (b *bulkPut) flush() {
 	if b.failed != nil {
 		return
 	}
-	if b.failed = b.client.writeBatches(b.ctx, b.client.batchesOf(b.ctx, piece)); b.failed == nil {
+	batches := b.client.batchesOf(b.ctx, piece, b.ttl)
+	if b.failed = b.client.writeBatches(b.ctx, batches); b.failed == nil {
 		b.written += piece.rows
 	}
 }
@@ -157,28 +193,52 @@ func (b *bulkPut) removePiece() *bulkPiece {
 // value wins, in whatever order the batches arrive.
 type bulkPiece struct {
 	values      map[string][]byte
-	rows, bytes int         // with those that are superseded
-	timer       *time.Timer // runs from the first row on
+	deadlines   map[string]time.Time // of those keys that have one
+	rows, bytes int                  // with those that are superseded
+	timer       *time.Timer          // runs from the first row on
 }
 
-func (p *bulkPiece) add(key string, value []byte) error {
+func (p *bulkPiece) add(row Row) error {
+	key, value := row.Key, row.Value
 	if len(key) == 0 || len(key) > bulkKeyBytesMax {
 		return invalid("a key has 1 to %d bytes, not %d", bulkKeyBytesMax, len(key))
 	}
 	if len(value) > bulkValueBytesMax {
 		return invalid("a value has at most %d bytes, not %d", bulkValueBytesMax, len(value))
 	}
+	deadlineMs := toDeadlineMillis(row.ExpiresAt)
+	if deadlineMs != 0 && (deadlineMs < deadlineMillisMin || deadlineMs > deadlineMillisMax) {
+		return invalid("a key can expire in the years 2001 to 3084, not at %v", row.ExpiresAt)
+	}
 	if p.values == nil {
-		p.values = map[string][]byte{}
+		p.values, p.deadlines = map[string][]byte{}, map[string]time.Time{}
 	}
 	p.values[key] = clone(value)
+	if deadlineMs == 0 {
+		delete(p.deadlines, key)
+	} else {
+		p.deadlines[key] = row.ExpiresAt
+	}
 	p.rows++
 	p.bytes += len(key) + len(value)
 	return nil
 }
 
+// putOf returns the key's operation. Its own deadline counts before a ttl, of which 0 is none.
+func (p *bulkPiece) putOf(key string, ttl time.Duration) Operation {
+	put := Put(key, p.values[key])
+	if at, expires := p.deadlines[key]; expires {
+		return WithExpiresAt(put, at)
+	}
+	if ttl != 0 {
+		return WithTTL(put, ttl)
+	}
+	return put
+}
+
 // batchesOf cuts the piece in key order, also at the bounds of ranges, so that it needs no locks.
-func (c *Client) batchesOf(ctx context.Context, p *bulkPiece) (batches [][]Step) {
+func (c *Client) batchesOf(ctx context.Context, p *bulkPiece,
+	ttl time.Duration) (batches [][]Step) {
 	if len(p.values) == 0 {
 		return nil
 	}
@@ -205,7 +265,7 @@ func (c *Client) batchesOf(ctx context.Context, p *bulkPiece) (batches [][]Step)
 			batches = append(batches, nil)
 			last, bytes = last+1, 0
 		}
-		batches[last] = append(batches[last], Put(key, p.values[key]))
+		batches[last] = append(batches[last], p.putOf(key, ttl))
 		bytes += len(key) + len(p.values[key])
 		delete(p.values, key)
 	}

@@ -10,6 +10,12 @@ import (
 	"unicode/utf8"
 )
 
+// The deadlines that a server takes, in milliseconds since 1970.
+const (
+	deadlineMillisMin = 1_000_000_000_000
+	deadlineMillisMax = 1 << 45
+)
+
 // decode reads a number that an answer has in two forms. The wide one counts, unless it is empty.
 func decode(wide string, narrow int64) *big.Int {
 	if number, ok := new(big.Int).SetString(wide, 10); ok {
@@ -25,6 +31,16 @@ func toMillis(d time.Duration) uint64 {
 	}
 	roundedUp := lesser(d, forever) + time.Millisecond - 1
 	return uint64(roundedUp / time.Millisecond)
+}
+
+// toDeadlineMillis converts a time, of which only the zero Time becomes 0. It rounds up, so that no
+// key goes early. A time outside of what the server takes stays outside, without an overflow.
+func toDeadlineMillis(at time.Time) uint64 {
+	if at.IsZero() {
+		return 0
+	}
+	seconds := lesser(greater(at.Unix(), 1), deadlineMillisMax)
+	return uint64(seconds)*1000 + toMillis(time.Duration(at.Nanosecond()))
 }
 
 func fromMillis(ms uint64) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -139,7 +139,7 @@ func setFallbackLease(w *kv.WriteRequest) {
 		return
 	}
 	put := w.Operations[0]
-	if _, isPut := put.Action.(*kv.Operation_Put); isPut && put.TtlMs > 0 {
+	if _, isPut := put.Action.(*kv.Operation_Put); isPut && put.TtlMs > 0 && !put.KeepTtl {
 		digest := sha256.Sum256(fmt.Appendf(nil, "%x %x %d", w.RequestId, put.Key, put.TtlMs))
 		w.FallbackLease = int64(binary.BigEndian.Uint64(digest[:])>>1 | 1) // above 0
 	}

@@ -39,13 +39,29 @@ func MayDamageLedgers(operation Operation) Operation {
 	return operation
 }
 
-// WithTTL gives a Put or an Insert a time to live of at least a second. The key is deleted so long
-// after the write, unless it is written again.
+// WithTTL gives a Put, Insert, Add, Max or Min a time to live of at least a second. The key is
+// deleted so long after the write, unless it is written again. An operation without WithTTL,
+// WithExpiresAt or KeepTTL makes its key permanent. An Add with a Journal or of a hold can have none
+// of them.
 func WithTTL(operation Operation, ttl time.Duration) Operation {
 	operation.TtlMs = toMillis(ttl)
 	if operation.TtlMs == 0 {
 		operation.TtlMs = 1 // which the server refuses, while 0 would keep the key
 	}
+	return operation
+}
+
+// WithExpiresAt stands in place of WithTTL, and names the time of the deletion. That may have
+// passed. The zero Time sets no deadline, so this takes the ExpiresAt of any Row.
+func WithExpiresAt(operation Operation, at time.Time) Operation {
+	operation.ExpiresAtMs = toDeadlineMillis(at)
+	return operation
+}
+
+// KeepTTL lets a key that has a value keep its deadline or its lease, or stay permanent. So WithTTL
+// and WithExpiresAt then apply only to a new key.
+func KeepTTL(operation Operation) Operation {
+	operation.KeepTtl = true
 	return operation
 }
 

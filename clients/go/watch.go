@@ -20,6 +20,7 @@ type Event struct {
 	Deleted         bool
 	PreviousVersion Version // 0 if there was none
 	PreviousValue   []byte  // only with the option PreviousValues
+	Expired         bool    // the key was Deleted because ExpiresAt had passed
 }
 
 // WatchOptions say what a watch reports.
@@ -180,10 +181,11 @@ func (w *Watch) deliver(answer *kv.WatchResponse) *failure {
 		w.newest[key] = e.Version
 		w.begin()
 		event := Event{
-			Row:             Row{key, e.Value, Version(e.Version)},
+			Row:             Row{key, e.Value, Version(e.Version), timeOrZero(e.ExpiresAtMs)},
 			Deleted:         e.Deleted,
 			PreviousVersion: Version(e.PreviousVersion),
 			PreviousValue:   e.PreviousValue,
+			Expired:         e.Expired,
 		}
 		select {
 		case w.events <- event:

@@ -21,6 +21,7 @@ const (
 	fieldFound    = 1
 	fieldValue    = 2
 	fieldVersion  = 3
+	fieldDeadline = 5
 )
 
 // The types of fields on the wire. A tag has the number of its field above them.
@@ -165,6 +166,10 @@ func parseRow(data []byte, row *kv.Row) error {
 			row.Value = f.bytes
 		case fieldVersion:
 			row.Version = f.varint
+		case fieldDeadline:
+			row.ExpiresAtMs = f.varint
+		default:
+			f.leave(row)
 		}
 	}
 	return f.err
@@ -180,6 +185,8 @@ func parseResult(data []byte, result *kv.GetResponse) error {
 			result.Value = f.bytes
 		case fieldVersion:
 			result.Version = f.varint
+		case fieldDeadline:
+			result.ExpiresAtMs = f.varint
 		default:
 			f.leave(result)
 		}

@@ -20,10 +20,11 @@ func someReply(random *rand.Rand) *kv.PipeReply {
 	batch := &kv.BatchGetResponse{AsOf: uint64(random.Intn(2))}
 	for count := random.Intn(4); count > 0; count-- {
 		version := random.Uint64() >> random.Intn(65)
-		page.Rows = append(page.Rows,
-			&kv.Row{Key: someBytes(random), Value: someBytes(random), Version: version})
-		batch.Results = append(batch.Results,
-			&kv.GetResponse{Found: version > 0, Value: someBytes(random), Version: version})
+		deadlineMs := random.Uint64() >> random.Intn(65) * uint64(random.Intn(2))
+		page.Rows = append(page.Rows, &kv.Row{Key: someBytes(random), Value: someBytes(random),
+			Version: version, ExpiresAtMs: deadlineMs, Lease: int64(random.Intn(3) - 1)})
+		batch.Results = append(batch.Results, &kv.GetResponse{Found: version > 0,
+			Value: someBytes(random), Version: version, ExpiresAtMs: deadlineMs})
 	}
 	switch random.Intn(4) {
 	case 0:

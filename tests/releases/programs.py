@@ -45,6 +45,7 @@ UPGRADE_STEPS = {
 # Those fields, as they are printed where the release has left them out.
 GAINED = re.compile(r", '?result'?(=|: )b'', '?steps_differed'?(=|: )False"
                     r"|, '?state'?(=|: )(None|'open')(?=[)}])"
+                    r"|, expires_at=None(?=\)|, deleted=)|, expired=False"
                     r"|, user=None, redacted=.*?, remaining=(None|\{.*?\})|, record=None")
 
 

@@ -4,7 +4,7 @@
 // batches of a piece, and a piece is written before the next begins, so the last value wins.
 // A piece that does not fill in time is written as it is, so a slow source's rows are not held up.
 import { Incomplete, Invalid, Unknown } from "./errors";
-import { toBytes, type Data } from "./values";
+import { isRecord, toBytes, toDeadlineMs, toTtlMs, type CallOptions, type Data } from "./values";
 import type { OperationStep } from "./writes";
 
 const PIECE_ROWS = 100_000;
@@ -20,11 +20,48 @@ const VALUE_BYTES_MAX = 1 << 20;
 
 export type Pair = readonly [key: Data, value: Data];
 export type Pairs = Iterable<Pair> | AsyncIterable<Pair>;
+
+/** Such as a row of a scan, or `{ ...row, key }` for a copy under another key. */
+export interface BulkRow {
+  readonly key: Data;
+  readonly value: Data;
+  readonly expiresAt?: Date;
+}
+
+export type BulkRows = Iterable<Pair | BulkRow> | AsyncIterable<Pair | BulkRow>;
+
+export interface BulkOptions extends CallOptions {
+  /** Keys without an `expiresAt` are deleted so long after their batch. At least 1,000. */
+  ttlMs?: number;
+}
+
+interface Put {
+  key: Buffer;
+  put: Buffer;
+  ttlMs?: number;
+  expiresAtMs?: number;
+}
+
 type Write = (steps: OperationStep[]) => Promise<unknown>;
 type Bounds = (least: Buffer, greatest: Buffer) => Promise<Buffer[]>;
 type IsEmpty = (least: Buffer, greatest: Buffer) => Promise<boolean>;
 
-function exceedsABatch(rows: { key: Buffer; put: Buffer }[]): boolean {
+function isPair(row: Pair | BulkRow): row is Pair {
+  return Array.isArray(row) && (row as unknown[]).length === 2;
+}
+
+function toPut(row: Pair | BulkRow): Put {
+  if (isPair(row)) return { key: toBytes(row[0]), put: toBytes(row[1]) };
+  if (!isRecord(row)) throw new TypeError("expected a pair of a key and a value, or a row");
+  if ("deleted" in row && row.deleted === true) {
+    throw new Invalid("a bulk put cannot delete a key; leave out the events of deletions");
+  }
+  if ("ttlMs" in row) throw new TypeError("a row takes expiresAt; give ttlMs to putBulk()");
+  const put = { key: toBytes(row.key), put: toBytes(row.value) };
+  return row.expiresAt === undefined ? put : { ...put, expiresAtMs: toDeadlineMs(row.expiresAt) };
+}
+
+function exceedsABatch(rows: Put[]): boolean {
   return rows.length > BATCH_ROWS || rows.length > 1 &&
     rows.reduce((bytes, { key, put }) => bytes + key.length + put.length, 0) > BATCH_BYTES;
 }
@@ -34,31 +71,27 @@ class Piece {
   rows = 0;
   private bytes = 0;
   /** By the key in Latin-1, which sorts as its bytes do. */
-  private readonly values = new Map<string, Buffer>();
+  private readonly puts = new Map<string, Put>();
 
   get isFull(): boolean {
     return this.rows === PIECE_ROWS || this.bytes >= PIECE_BYTES;
   }
 
-  add(row: Pair): void {
-    if (!Array.isArray(row) || (row as unknown[]).length !== 2) {
-      throw new TypeError("expected a pair of a key and a value");
-    }
-    const [key, value] = [toBytes(row[0]), toBytes(row[1])];
+  add(put: Put): void {
+    const { key, put: value } = put;
     if (key.length < 1 || key.length > KEY_BYTES_MAX) {
       throw new Invalid(`a key has 1 to ${KEY_BYTES_MAX} bytes, not ${key.length}`);
     }
     if (value.length > VALUE_BYTES_MAX) {
       throw new Invalid(`a value has at most ${VALUE_BYTES_MAX} bytes, not ${value.length}`);
     }
-    this.values.set(key.toString("latin1"), value);
+    this.puts.set(key.toString("latin1"), put);
     this.rows++;
     this.bytes += key.length + value.length;
   }
 
   async batches(boundsOf: Bounds, isEmpty: IsEmpty): Promise<OperationStep[][]> {
-    const rows = [...this.values].sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([key, put]) => ({ key: Buffer.from(key, "latin1"), put }));
+    const rows = [...this.puts].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, put]) => put);
     if (rows.length === 0) return [];
     const [least, greatest] = [rows[0].key, rows[rows.length - 1].key];
     const isLoad = exceedsABatch(rows) && await isEmpty(least, greatest);
@@ -67,7 +100,8 @@ class Piece {
     const batches: OperationStep[][] = [];
     let bytes = 0;
     let rank = 0;
-    for (const { key, put } of rows) {
+    for (const operation of rows) {
+      const { key, put } = operation;
       const former = rank;
       while (rank < bounds.length && bounds[rank].compare(key) <= 0) rank++;
       if (batches.length === 0 || batches.at(-1)?.length === rowsMax || bytes >= bytesMax ||
@@ -75,7 +109,7 @@ class Piece {
         batches.push([]);
         bytes = 0;
       }
-      batches[batches.length - 1].push({ operation: { key, put } });
+      batches[batches.length - 1].push({ operation });
       bytes += key.length + put.length;
     }
     return batches;
@@ -110,11 +144,13 @@ class Writer {
 
   constructor(
     private readonly write: Write, private readonly bounds: Bounds,
-    private readonly isEmpty: IsEmpty,
+    private readonly isEmpty: IsEmpty, private readonly ttlMs?: number,
   ) {}
 
-  add(row: Pair): void {
-    this.piece.add(row);
+  add(row: Pair | BulkRow): void {
+    const put = toPut(row);
+    if (this.ttlMs && !put.expiresAtMs) put.ttlMs = this.ttlMs;
+    this.piece.add(put);
     if (this.piece.rows === 1) {
       this.dueMs = performance.now() + PIECE_WAIT_MS;
       this.timer = setTimeout(() => this.flush(), PIECE_WAIT_MS);
@@ -150,12 +186,12 @@ function incomplete(written: number, state: string, cause: unknown): Incomplete 
 }
 
 export async function putBulk(
-  write: Write, bounds: Bounds, isEmpty: IsEmpty, rows: Pairs,
+  write: Write, bounds: Bounds, isEmpty: IsEmpty, rows: BulkRows, ttlMs?: number,
 ): Promise<number> {
   if (!(Symbol.iterator in Object(rows) || Symbol.asyncIterator in Object(rows))) {
     throw new TypeError("expected an iterable of [key, value], such as Object.entries(values)");
   }
-  const writer = new Writer(write, bounds, isEmpty);
+  const writer = new Writer(write, bounds, isEmpty, ttlMs === undefined ? ttlMs : toTtlMs(ttlMs));
   let badRow: { cause: unknown } | undefined;
   try {
     for await (const row of rows) {

@@ -3,7 +3,7 @@ import { randomInt } from "node:crypto";
 import { basename } from "node:path";
 
 import { withReason } from "./abort";
-import { putBulk, type Pairs } from "./bulk";
+import { putBulk, type BulkOptions, type BulkRows } from "./bulk";
 import { clear, deleteSpan, type ClearOptions, type DeleteSpanOptions } from "./deletion";
 import { Invalid, type Unknown } from "./errors";
 import { withFallbackLease } from "./expiring";
@@ -32,8 +32,8 @@ import {
 import { Watch, type WatchOptions } from "./watch";
 import { KEY_VALUE, promised, type PipeCall, type PipeReply } from "./wire";
 import {
-  put, remove, writeRequest, written, type ConsentOptions, type OnceOptions, type ScopeOptions,
-  type Step,
+  namesTtlOption, put, remove, TTL_OPTIONS, writeRequest, written, type ConsentOptions,
+  type OnceOptions, type ScopeOptions, type Step, type TtlOptions,
 } from "./writes";
 
 const MODES = {
@@ -73,11 +73,9 @@ export interface ReadOptions extends CallOptions {
 
 export interface WriteOptions extends CallOptions, OnceOptions, ConsentOptions {}
 
-export interface PutOptions extends WriteOptions, ScopeOptions {
+export interface PutOptions extends WriteOptions, ScopeOptions, TtlOptions {
   /** The key ends with this lease. */
   lease?: bigint;
-  /** The key ends after this time, under a lease of its own; at least 1,000. */
-  ttlMs?: number;
 }
 
 export interface HoldOptions extends WriteOptions, holds.Ends {
@@ -299,12 +297,13 @@ export class Client {
 
   /** A write that sets one key. */
   async put(key: Data, value: Data, options: PutOptions = {}): Promise<Written> {
-    checkOptions(options, ...WRITE_OPTIONS, "scope", "lease", "ttlMs");
-    if (!Object.hasOwn(options, "ttlMs")) return this.write([put(key, value)], options);
-    const { ttlMs, ...others } = options;
-    if (ttlMs === undefined) return this.write([put(key, value)], others);
-    if (others.lease !== undefined) throw new Invalid("give either ttlMs or a lease");
-    return this.write([put(key, value, { ttlMs })], others);
+    checkOptions(options, ...WRITE_OPTIONS, "scope", "lease", ...TTL_OPTIONS);
+    if (!namesTtlOption(options)) return this.write([put(key, value)], options);
+    const { ttlMs, expiresAt, keepTtl, ...others } = options;
+    if (others.lease !== undefined && (ttlMs !== undefined || expiresAt || keepTtl)) {
+      throw new Invalid("give either a ttl or a lease");
+    }
+    return this.write([put(key, value, { ttlMs, expiresAt, keepTtl })], others);
   }
 
   /** A write that deletes one key. */
@@ -337,13 +336,17 @@ export class Client {
    * time, and writes several batches at once. A repeated key gets its last value. The rows of a
    * slow source are written after about a second. `timeoutMs` applies to each batch. Throws
    * Incomplete, which says how many rows are written.
+   *
+   * It takes pairs of key and value, or rows such as those of a scan, which keep their `expiresAt`.
    */
-  async putBulk(rows: Pairs, options: CallOptions = {}): Promise<number> {
-    checkOptions(options, ...CALL_OPTIONS);
+  async putBulk(rows: BulkRows, options: BulkOptions = {}): Promise<number> {
+    checkOptions(options, "ttlMs", ...CALL_OPTIONS);
+    const call = { timeoutMs: options.timeoutMs, signal: options.signal };
     return putBulk(
-      (steps) => this.write(steps, options),
-      (least, greatest) => questions.rangeBounds(this.session, least, greatest, options),
-      (least, greatest) => questions.isKnownEmpty(this.session, least, greatest, options), rows);
+      (steps) => this.write(steps, call),
+      (least, greatest) => questions.rangeBounds(this.session, least, greatest, call),
+      (least, greatest) => questions.isKnownEmpty(this.session, least, greatest, call),
+      rows, options.ttlMs);
   }
 
   /**

@@ -7,7 +7,7 @@ import type { WriteRequest } from "./writes";
 function isLoneExpiringPut(write: WriteRequest): boolean {
   const { operations, guards, holdEnds, idempotencyKey } = write;
   return operations.length === 1 && Boolean(operations[0].ttlMs) && operations[0].put !== undefined
-    && guards.length === 0 && !holdEnds?.length && !idempotencyKey;
+    && !operations[0].keepTtl && guards.length === 0 && !holdEnds?.length && !idempotencyKey;
 }
 
 /**

@@ -1,5 +1,5 @@
 /// <reference types="node" preserve="true" />
-export type { Pair, Pairs } from "./bulk";
+export type { BulkOptions, BulkRow, BulkRows, Pair, Pairs } from "./bulk";
 export { Client } from "./client";
 export type {
   ClientOptions, ConfirmOptions, HoldOptions, LockOptions, PutOptions, ReadMode, ReadOptions,

@@ -30,8 +30,15 @@ export function toScanSpan(
   return reverse ? { start, end: Buffer.concat([key, Buffer.of(0)]) } : { start: key, end };
 }
 
+export function newRow(
+  key: Buffer, { value, version, expiresAtMs }: Omit<GetResponse, "found" | "asOf">,
+): Row {
+  const expiresAt = expiresAtMs === "0" ? undefined : new Date(Number(expiresAtMs));
+  return new Row(key, value, BigInt(version), expiresAt);
+}
+
 export function rowOf(key: Buffer, answer: GetResponse): Row | undefined {
-  return answer.found ? new Row(key, answer.value, BigInt(answer.version)) : undefined;
+  return answer.found ? newRow(key, answer) : undefined;
 }
 
 export function toKeys(keys: readonly Data[]): Buffer[] {
@@ -108,7 +115,7 @@ export class Scan implements AsyncIterable<Row> {
     const { scan, shown } = await this.ask(this.request);
     const page = promised(scan);
     const rows = page.rows.filter((row) => !row.key.equals(this.after));
-    this.rows = rows.map((row) => new Row(row.key, row.value, BigInt(row.version))).reverse();
+    this.rows = rows.map((row) => newRow(row.key, row)).reverse();
     this.request.pageToken = page.nextPageToken;
     [this.shown, this.more] = [shown, page.more];
     this.asOf = BigInt(page.asOf);

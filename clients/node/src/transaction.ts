@@ -21,8 +21,8 @@ import {
 } from "./values";
 import { promised, type Outcome, type TransactRequest, type TransactResponse } from "./wire";
 import {
-  add, insert, isGuard, max, min, put, refused, remove, type AddOptions, type OperationStep,
-  type Repeat, type Step, type TtlOptions,
+  add, insert, isGuard, max, min, put, refused, remove, TTL_OPTIONS, ttlOptionsOf, type AddOptions,
+  type OperationStep, type Repeat, type Step, type TtlOptions,
 } from "./writes";
 
 const TIMEOUT_MS_MAX = 300_000;
@@ -119,7 +119,7 @@ export class Attempt {
   }
 
   write({ operation }: OperationStep, options: { lease?: bigint } & TtlOptions = {}): void {
-    checkOptions(options, "lease", "ttlMs"); // the operation has the latter already
+    checkOptions(options, "lease", ...TTL_OPTIONS); // the operation has the latter already
     const lease = options.lease === undefined ? undefined : toLeaseId(options.lease);
     this.checkOpen();
     this.draft.write(operation, lease);
@@ -409,13 +409,13 @@ export class Transaction {
   /** Sets the key. It ends with `lease`; if that ends first, the commit is refused. */
   put(key: Data, value: Data, options?: { lease?: bigint } & TtlOptions): void {
     checkCount("txn.put", arguments, 3);
-    this.attempt.write(put(key, value, { ttlMs: options?.ttlMs }), options);
+    this.attempt.write(put(key, value, ttlOptionsOf(options)), options);
   }
 
   /** Like `put`, but the commit is refused if the key already has a value. */
   insert(key: Data, value: Data, options?: { lease?: bigint } & TtlOptions): void {
     checkCount("txn.insert", arguments, 3);
-    this.attempt.write(insert(key, value, { ttlMs: options?.ttlMs }), options);
+    this.attempt.write(insert(key, value, ttlOptionsOf(options)), options);
   }
 
   /** Deletes the key, if it exists. */
@@ -437,15 +437,15 @@ export class Transaction {
   }
 
   /** Keeps the greater of the key's number and this one, which a missing key takes. */
-  max(key: Data, number: bigint | number): void {
-    checkCount("txn.max", arguments, 2);
-    this.attempt.write(max(key, number));
+  max(key: Data, number: bigint | number, options?: TtlOptions): void {
+    checkCount("txn.max", arguments, 3);
+    this.attempt.write(max(key, number, options));
   }
 
   /** Keeps the smaller of the key's number and this one, which a missing key takes. */
-  min(key: Data, number: bigint | number): void {
-    checkCount("txn.min", arguments, 2);
-    this.attempt.write(min(key, number));
+  min(key: Data, number: bigint | number, options?: TtlOptions): void {
+    checkCount("txn.min", arguments, 3);
+    this.attempt.write(min(key, number, options));
   }
 
   /** Confirms the hold, or a part of it, at the commit. That is refused unless the hold is open. */

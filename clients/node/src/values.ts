@@ -28,7 +28,7 @@ export interface CallOptions extends Abortable {
 // `insecure` needs no check, since nothing but `true` turns it on.
 const FLAGS = new Set([
   "dryRun", "escrow", "everything", "forced", "forUpdate", "giveBackIfExists",
-  "giveBackIgnoresBounds", "importing", "journal", "keepAlive", "keepOpen", "keysOnly",
+  "giveBackIgnoresBounds", "importing", "journal", "keepAlive", "keepOpen", "keepTtl", "keysOnly",
   "lock", "mayDamageLedgers", "mayExceed", "mustExist", "newestFirst", "ordered", "previousValues",
   "readOnly", "release", "reverse", "sameSteps", "snapshot", "spread", "toLastKey", "transaction",
   "wide", "withPending", "withTransfers",
@@ -39,10 +39,19 @@ const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const TIMER_MS_MAX = 2 ** 30;
 const LOGICAL_BITS = 18n; // of a version, below its milliseconds
 const VERSION_MAX = 2n ** 63n - 1n;
+const DEADLINE_MS_MIN = 1e12;
+const DEADLINE_MS_MAX = 2 ** 45;
 
 /** A key, its value, and the version of the write that set it. */
 export class Row {
-  constructor(readonly key: Buffer, readonly value: Buffer, readonly version: bigint) {}
+  /** Absent if the key has no deadline, or if the transaction that reads it has written it. */
+  declare readonly expiresAt?: Date;
+
+  constructor(
+    readonly key: Buffer, readonly value: Buffer, readonly version: bigint, expiresAt?: Date,
+  ) {
+    if (expiresAt) this.expiresAt = expiresAt;
+  }
 
   /** The value as UTF-8. Throws for anything else. */
   get text(): string {
@@ -64,7 +73,13 @@ export class Row {
 }
 
 /** A change of a key. `previousVersion` is 0 if there was none. */
-export type Event = Row & { deleted: boolean; previousVersion: bigint; previousValue: Buffer };
+export type Event = Row & {
+  deleted: boolean;
+  previousVersion: bigint;
+  previousValue: Buffer;
+  /** The key was deleted because `expiresAt` had passed. */
+  expired?: true;
+};
 
 /** What a call under an idempotency key tells besides. */
 export interface Recorded {
@@ -213,6 +228,20 @@ export function toMs(ms: number): number {
 export function toTtlMs(ms: number): number {
   if (toMs(ms) < 1000) throw new Invalid(`a time to live is at least 1000 milliseconds, not ${ms}`);
   return toMs(ms);
+}
+
+export function toDeadlineMs(expiresAt: Date): number {
+  if (!types.isDate(expiresAt)) {
+    throw new TypeError(
+      `expiresAt is a Date, not ${described(expiresAt)}; give a time from now as ttlMs`);
+  }
+  const ms = expiresAt.getTime();
+  if (Number.isNaN(ms)) throw new Invalid("the Date is invalid");
+  if (ms < DEADLINE_MS_MIN || ms > DEADLINE_MS_MAX) {
+    throw new Invalid(
+      `a key can expire in the years 2001 to 3084, not at ${expiresAt.toISOString()}`);
+  }
+  return ms;
 }
 
 export function toWaitMs(given: number | string): number {

@@ -2,9 +2,10 @@
 import { aborted, onAbort } from "./abort";
 import { Compacted, HistoryBroken, Invalid } from "./errors";
 import { asFailure, Code, encode, within, type Link, type Stream } from "./link";
+import { newRow } from "./reads";
 import { Attempts, type Session } from "./session";
 import {
-  checkOptions, Row, timerMs, toSpan, toVersion, toWaitMs, type Event, type Span,
+  checkOptions, timerMs, toSpan, toVersion, toWaitMs, type Event, type Span,
 } from "./values";
 import { KEY_VALUE, type WatchRequest, type WatchResponse } from "./wire";
 
@@ -205,13 +206,16 @@ export class Watch implements AsyncIterable<Event> {
         + "and watch after the scan's version");
     }
     const events: Event[] = [];
-    for (const { key, value, deleted, previousValue, ...versions } of answer.events) {
+    for (const told of answer.events) {
+      const { key, deleted, previousValue } = told;
       const name = key.toString("latin1");
-      const row = new Row(key, value, BigInt(versions.version));
+      const row = newRow(key, told);
       if (row.version <= (this.newest.get(name) ?? 0n)) continue;
       this.newest.set(name, row.version);
-      const previousVersion = BigInt(versions.previousVersion);
-      events.push(Object.assign(row, { deleted, previousVersion, previousValue }));
+      const previousVersion = BigInt(told.previousVersion);
+      const event: Event = Object.assign(row, { deleted, previousVersion, previousValue });
+      if (told.expired) event.expired = true;
+      events.push(event);
     }
     this.events = events.reverse().concat(this.events);
     this.progressBefore = this.after;

@@ -3,8 +3,8 @@
 import { Invalid, quoted, Refused, type Once, type Reason } from "./errors";
 import { withJson } from "./json";
 import {
-  checkCount, checkOptions, isBytes, isInterval, toBytes, toIdempotencyKey, toInt128, toInt64,
-  toRequestId, toScope, toSpan, toTtlMs, toVersion, type Data, type Written,
+  checkCount, checkOptions, isBytes, isInterval, toBytes, toDeadlineMs, toIdempotencyKey, toInt128,
+  toInt64, toRequestId, toScope, toSpan, toTtlMs, toVersion, type Data, type Written,
 } from "./values";
 import type { Guard, Operation, Outcome, WriteResponse } from "./wire";
 
@@ -14,9 +14,17 @@ export interface OperationStep { readonly operation: Operation & { key: Buffer }
 /** A guard or an operation, as the functions below make them. */
 export type Step = GuardStep | OperationStep;
 
+/** An operation with none of these makes its key permanent. */
 export interface TtlOptions {
   /** The key is deleted so long after the write, unless it is written again. At least 1,000. */
   ttlMs?: number;
+  /** In place of `ttlMs`: the time of that deletion. It may have passed. */
+  expiresAt?: Date;
+  /**
+   * A key that has a value keeps its deadline or lease, or stays permanent. So the other two apply
+   * only to a new key.
+   */
+  keepTtl?: boolean;
 }
 
 /** Inclusive. */
@@ -25,7 +33,8 @@ export interface Bounds {
   maximum?: bigint | number;
 }
 
-export interface AddOptions extends Bounds {
+/** An add with a journal or of a hold can have none of the TtlOptions. */
+export interface AddOptions extends Bounds, TtlOptions {
   /** It returns no sum, and writes over several ranges can share the key. */
   escrow?: boolean;
   /** Leaves an entry in the key's journal, which `statement` and `balance` read. */
@@ -94,7 +103,8 @@ export interface HoldEndRequest {
   keepAmount?: string;
 }
 
-const LIFETIME = "; its only option is { ttlMs }: give { lease } to write()";
+export const TTL_OPTIONS = ["ttlMs", "expiresAt", "keepTtl"] as const;
+const LIFETIME = `; its options are { ${TTL_OPTIONS.join(", ")} }: give { lease } to write()`;
 const WIDE = "; give the add { wide: true } for 128";
 const WAYS_OUT: Partial<Record<Reason, string>> = {
   request_id_reused: "; ask for its outcome, and note that asking also uses an id up",
@@ -103,13 +113,35 @@ const WAYS_OUT: Partial<Record<Reason, string>> = {
   hold_ended: "; holdStatus() tells what became of it",
 };
 
+type Deadline = Pick<Operation, "ttlMs" | "expiresAtMs" | "keepTtl">;
+
+/** Only these three of the options. */
+export function ttlOptionsOf(options?: TtlOptions): TtlOptions {
+  return { ttlMs: options?.ttlMs, expiresAt: options?.expiresAt, keepTtl: options?.keepTtl };
+}
+
+export function namesTtlOption(options?: TtlOptions): boolean {
+  return options != null && TTL_OPTIONS.some((name) => Object.hasOwn(options, name));
+}
+
+function toDeadline({ ttlMs, expiresAt, keepTtl }: TtlOptions): Deadline {
+  if (ttlMs !== undefined && expiresAt !== undefined) {
+    throw new Invalid("give either ttlMs or expiresAt");
+  }
+  const deadline: Deadline = {};
+  if (ttlMs !== undefined) deadline.ttlMs = toTtlMs(ttlMs);
+  if (expiresAt !== undefined) deadline.expiresAtMs = toDeadlineMs(expiresAt);
+  if (keepTtl) deadline.keepTtl = true;
+  return deadline;
+}
+
 /** Any other third argument is treated as a surplus one, such as that of a callback. */
-function toTtl(name: string, given: IArguments, options?: TtlOptions): TtlOptions {
-  const isNamed = options != null && Object.hasOwn(options, "ttlMs");
+function toTtl(name: string, given: IArguments, options?: TtlOptions): Deadline {
+  const isNamed = namesTtlOption(options);
   checkCount(name, given, isNamed ? 3 : 2, LIFETIME);
-  if (!isNamed) return {};
-  checkOptions(options, "ttlMs");
-  return options.ttlMs === undefined ? {} : { ttlMs: toTtlMs(options.ttlMs) };
+  if (!options || !isNamed) return {};
+  checkOptions(options, ...TTL_OPTIONS);
+  return toDeadline(options);
 }
 
 /** Sets the key. */
@@ -134,7 +166,7 @@ export function remove(key: Data): OperationStep {
 export function add(key: Data, delta: bigint | number, options: AddOptions = {}): OperationStep {
   checkCount("add", arguments, 3);
   checkOptions(options, "minimum", "maximum", "escrow", "journal", "note", "wide", "mustExist",
-    "giveBackIfExists");
+    "giveBackIfExists", ...TTL_OPTIONS);
   const { escrow, journal, note, wide, mustExist, giveBackIfExists } = options;
   const toBound = (bound: bigint): { value: string } | { wideValue: string } => (
     wide ? { wideValue: toInt128(bound) } : { value: toInt64(bound, WIDE) });
@@ -148,19 +180,19 @@ export function add(key: Data, delta: bigint | number, options: AddOptions = {})
     ...mustExist && { mustExist: true },
     ...giveBackIfExists && { giveBackIfExists: true },
   };
-  return { operation: { key: toBytes(key), add: action } };
+  return { operation: { key: toBytes(key), add: action, ...toDeadline(options) } };
 }
 
 /** Keeps the greater of the key's number and this one, which a missing key takes. */
-export function max(key: Data, number: bigint | number): OperationStep {
-  checkCount("max", arguments, 2);
-  return { operation: { key: toBytes(key), max: toInt64(number) } };
+export function max(key: Data, number: bigint | number, options?: TtlOptions): OperationStep {
+  const ttl = toTtl("max", arguments, options);
+  return { operation: { key: toBytes(key), max: toInt64(number), ...ttl } };
 }
 
 /** Keeps the smaller of the key's number and this one, which a missing key takes. */
-export function min(key: Data, number: bigint | number): OperationStep {
-  checkCount("min", arguments, 2);
-  return { operation: { key: toBytes(key), min: toInt64(number) } };
+export function min(key: Data, number: bigint | number, options?: TtlOptions): OperationStep {
+  const ttl = toTtl("min", arguments, options);
+  return { operation: { key: toBytes(key), min: toInt64(number), ...ttl } };
 }
 
 /** Requires that the key has a value. */

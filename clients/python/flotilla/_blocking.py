@@ -9,7 +9,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 from . import _turns as turns
 from ._attempt import Attempt
 from ._background import background, run
-from ._bulk import Pairs, pairs_of
+from ._bulk import Items, items_of
 from ._client import AsyncClient
 from ._errors import Error
 from ._leases import AsyncLease, AsyncLock, never
@@ -415,14 +415,15 @@ class Client:
 
         return run(grant(), revoke)
 
-    def put_bulk(self, rows: Pairs, *, timeout: float | None = None) -> int:
+    def put_bulk(self, rows: Items, *, ttl: float | None = None,
+                 timeout: float | None = None) -> int:
         """As AsyncClient.put_bulk, so it is NOT atomic. It reads the rows on the calling thread."""
-        bulk, pairs = self._twin._bulk_put(timeout), pairs_of(rows)
+        bulk, items = self._twin._bulk_put(ttl, timeout), items_of(rows)
         loop = background().loop
         try:
             call_in(loop, bulk.start_timer)
             while not bulk.has_ended:
-                bulk.gather(pairs)
+                bulk.gather(items)
                 run(bulk.write_piece())
         finally:
             call_in(loop, bulk.stop_timer)

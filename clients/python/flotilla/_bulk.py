@@ -13,7 +13,8 @@ from collections.abc import (AsyncIterable, AsyncIterator, Awaitable, Callable, 
 from typing import Any
 
 from ._errors import Error, Incomplete, Invalid, Unknown
-from ._values import Data, to_bytes
+from ._values import Data, Event, Row, to_bytes, to_deadline_ms
+from ._writes import to_ttl_ms
 from .v1 import kv_pb2 as kv
 
 PIECE_ROWS, PIECE_BYTES = 100_000, 64 << 20
@@ -23,23 +24,30 @@ LOAD_ROWS, LOAD_BYTES = 8000, 4 << 20  # for an empty span, where a server takes
 WRITES_AT_ONCE = 8
 KEY_BYTES_MAX, VALUE_BYTES_MAX = 4096, 1 << 20
 
-Pair = tuple[Data, Data]
-Pairs = Iterable[Pair] | Mapping[Any, Data]
+Item = tuple[Data, Data] | Row
+Items = Iterable[Item] | Mapping[Any, Data]
+Put = tuple[bytes, bytes, int]  # a key, its value, and its deadline in milliseconds or 0
 
 
-def pairs_of(rows: Pairs) -> Iterator[Pair]:
+def items_of(rows: Items) -> Iterator[Item]:
     return iter(rows.items() if isinstance(rows, Mapping) else rows)
 
 
-def to_pair(row: Pair) -> tuple[bytes, bytes]:
-    if not isinstance(row, (tuple, list)) or len(row) != 2:
-        raise TypeError("expected a pair of a key and a value")
-    key, value = to_bytes(row[0]), to_bytes(row[1])
+def to_put(row: Item) -> Put:
+    if isinstance(row, (tuple, list)) and len(row) == 2:
+        key, value, deadline_ms = to_bytes(row[0]), to_bytes(row[1]), 0
+    elif isinstance(row, Event) and row.deleted:
+        raise Invalid("a bulk put cannot delete a key; leave out the events of deletions")
+    elif isinstance(row, Row):
+        key, value = to_bytes(row.key), to_bytes(row.value)
+        deadline_ms = 0 if row.expires_at is None else to_deadline_ms(row.expires_at)
+    else:
+        raise TypeError("expected a pair of a key and a value, or a Row")
     if not 1 <= len(key) <= KEY_BYTES_MAX:
         raise Invalid(f"a key has 1 to {KEY_BYTES_MAX:,} bytes, not {len(key):,}")
     if len(value) > VALUE_BYTES_MAX:
         raise Invalid(f"a value has at most {VALUE_BYTES_MAX:,} bytes, not {len(value):,}")
-    return key, value
+    return key, value, deadline_ms
 
 
 def exceeds_a_batch(values: dict[bytes, bytes]) -> bool:
@@ -72,11 +80,14 @@ class BulkPut:
 
     def __init__(self, write: Callable[..., Awaitable[object]],
                  bounds: Callable[[bytes, bytes], Awaitable[list[bytes]]],
-                 is_empty: Callable[[bytes, bytes], Awaitable[bool]]) -> None:
+                 is_empty: Callable[[bytes, bytes], Awaitable[bool]], ttl: float | None) -> None:
+        self._ttl_ms = 0 if ttl is None else to_ttl_ms(ttl)
+        if 0 < self._ttl_ms < 1000:  # a batch that is refused would make the call Incomplete
+            raise Invalid(f"a time to live is at least 1 second, not {ttl}")
         self.written = 0
         self.has_ended = False
         self._write, self._bounds, self._is_empty = write, bounds, is_empty
-        self._rows: list[tuple[bytes, bytes]] = []  # of the piece, with superseded ones
+        self._rows: list[Put] = []  # of the piece, with superseded ones
         self._gathered_bytes = self._removed_bytes = 0  # of all pieces so far
         # This stays in the past while the timer writes, so that gathering stops at the next row.
         self._due_s = time.monotonic() + PIECE_WAIT_S
@@ -92,7 +103,7 @@ class BulkPut:
         if self._timer:
             self._timer.cancel()
 
-    def gather(self, rows: Iterator[Pair]) -> None:
+    def gather(self, rows: Iterator[Item]) -> None:
         try:
             for row in rows:
                 self._add(row)
@@ -102,7 +113,7 @@ class BulkPut:
             self._bad_row = error
         self.has_ended = True
 
-    async def gather_async(self, rows: AsyncIterable[Pair]) -> None:
+    async def gather_async(self, rows: AsyncIterable[Item]) -> None:
         try:
             async for row in rows:
                 self._add(row)
@@ -120,9 +131,9 @@ class BulkPut:
             raise Incomplete(f"the first {self.written} rows are written, but the next is at "
                              f"fault: {self._bad_row}", self.written) from self._bad_row
 
-    def _add(self, row: Pair) -> None:
-        key, value = pair = to_pair(row)
-        self._rows.append(pair)
+    def _add(self, row: Item) -> None:
+        key, value, _ = put = to_put(row)
+        self._rows.append(put)
         self._gathered_bytes += len(key) + len(value)
 
     def _is_ready(self) -> bool:
@@ -140,28 +151,38 @@ class BulkPut:
                 return
             rows = self._rows.copy()
             del self._rows[:len(rows)]
-            self._removed_bytes += sum(len(key) + len(value) for key, value in rows)
+            self._removed_bytes += sum(len(key) + len(value) for key, value, _ in rows)
             try:
                 if rows:
-                    await self._write_values(dict(rows))
+                    await self._write_rows(rows)
             except Exception as error:  # the timer has no caller, so `write_piece` raises it
                 self._failure = error
                 return
             self.written += len(rows)
             self._due_s = time.monotonic() + PIECE_WAIT_S
 
-    async def _write_values(self, values: dict[bytes, bytes]) -> None:
+    async def _write_rows(self, rows: list[Put]) -> None:
+        values = {key: value for key, value, _ in rows}
+        deadlines_ms = {key: deadline_ms for key, _, deadline_ms in rows}
         least, greatest = min(values), max(values)
         is_load = exceeds_a_batch(values) and await self._is_empty(least, greatest)
         batches = batches_of(values, await self._bounds(least, greatest), is_load)
         failures: list[Error] = []
+
+        def operation_of(key: bytes) -> kv.Operation:
+            operation = kv.Operation(key=key, put=values[key])
+            if deadlines_ms[key]:
+                operation.expires_at_ms = deadlines_ms[key]
+            elif self._ttl_ms:
+                operation.ttl_ms = self._ttl_ms
+            return operation
 
         async def write_stripe(stripe: list[list[bytes]]) -> None:
             for keys in stripe:
                 if failures:
                     return
                 try:
-                    await self._write(*(kv.Operation(key=key, put=values[key]) for key in keys))
+                    await self._write(*map(operation_of, keys))
                 except Error as error:
                     failures.append(error)
 
@@ -176,9 +197,9 @@ class BulkPut:
                              self.written) from cause
 
 
-async def put_all(bulk: BulkPut, rows: Pairs | AsyncIterable[Pair]) -> int:
-    source: AsyncIterator[Pair] | Iterator[Pair]
-    source = aiter(rows) if isinstance(rows, AsyncIterable) else pairs_of(rows)
+async def put_all(bulk: BulkPut, rows: Items | AsyncIterable[Item]) -> int:
+    source: AsyncIterator[Item] | Iterator[Item]
+    source = aiter(rows) if isinstance(rows, AsyncIterable) else items_of(rows)
     bulk.start_timer()
     try:
         while not bulk.has_ended:

@@ -8,6 +8,7 @@ import random
 import re
 import sys
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterable
+from datetime import datetime
 
 from . import _bulk as bulk
 from . import _errands as errands
@@ -241,12 +242,13 @@ class AsyncClient:
     async def put(self, key: Data, value: Data, *, request_id: Data | None = None,
                   idempotency_key: Data | None = None, fingerprint: Data | None = None,
                   same_steps: bool = False, scope: Data | None = None, lease: int | None = None,
-                  ttl: float | None = None, may_damage_ledgers: bool = False,
+                  ttl: float | None = None, expires_at: datetime | None = None,
+                  keep_ttl: bool = False, may_damage_ledgers: bool = False,
                   timeout: float | None = None) -> Written:
-        """A write that sets one key. The key ends with `lease`, or after `ttl` seconds."""
-        step = writes.put(key, value, ttl=ttl)
+        """A write that sets one key. The key ends with `lease`, or as flotilla.put describes."""
+        step = writes.put(key, value, ttl=ttl, expires_at=expires_at, keep_ttl=keep_ttl)
         step.may_damage_ledgers = to_flag(may_damage_ledgers)
-        if ttl is not None and lease is not None:
+        if lease is not None and (step.ttl_ms or step.expires_at_ms or step.keep_ttl):
             raise Invalid("give either a ttl or a lease")
         return await self.write(step, request_id=request_id, lease=lease, timeout=timeout,
                                 idempotency_key=idempotency_key, fingerprint=fingerprint,
@@ -276,20 +278,22 @@ class AsyncClient:
                                 fingerprint=fingerprint, same_steps=same_steps, scope=scope,
                                 may_damage_ledgers=may_damage_ledgers, timeout=timeout)
 
-    async def put_bulk(self, rows: bulk.Pairs | AsyncIterable[bulk.Pair], *,
-                       timeout: float | None = None) -> int:
-        """Sets many keys from pairs of key and value, or from a mapping, and returns the number of
-        rows. It is NOT atomic: it sorts a bounded piece at a time, and writes several batches at
-        once. A repeated key gets its last value. The rows of a slow source are written after about
-        a second. `timeout` applies to each batch. Raises Incomplete, which says how many rows are
-        written."""
-        return await bulk.put_all(self._bulk_put(timeout), rows)
+    async def put_bulk(self, rows: bulk.Items | AsyncIterable[bulk.Item], *,
+                       ttl: float | None = None, timeout: float | None = None) -> int:
+        """Sets many keys from pairs of key and value, from a mapping, or from the rows of a scan,
+        and returns the number of rows. It is NOT atomic: it sorts a bounded piece at a time, and
+        writes several batches at once. A repeated key gets its last value. The rows of a slow
+        source are written after about a second. `timeout` applies to each batch. Raises Incomplete,
+        which says how many rows are written.
 
-    def _bulk_put(self, timeout: float | None) -> bulk.BulkPut:
+        A Row keeps its `expires_at`. All other keys end `ttl` seconds after their batch."""
+        return await bulk.put_all(self._bulk_put(ttl, timeout), rows)
+
+    def _bulk_put(self, ttl: float | None, timeout: float | None) -> bulk.BulkPut:
         return bulk.BulkPut(
             functools.partial(self.write, timeout=timeout),
             functools.partial(questions.range_bounds, self._session, timeout=timeout),
-            functools.partial(questions.is_known_empty, self._session, timeout=timeout))
+            functools.partial(questions.is_known_empty, self._session, timeout=timeout), ttl)
 
     async def delete_span(self, prefix: Data | None = None, *, start: Data | None = None,
                           end: Data | None = None, everything: bool = False,

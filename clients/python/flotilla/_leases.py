@@ -52,6 +52,8 @@ def set_fallback_lease(request: kv.WriteRequest) -> None:
     if len(request.operations) != 1 or request.guards or request.hold_ends:
         return
     operation = request.operations[0]
+    if operation.keep_ttl:  # no lease can stand in for it
+        return
     if operation.ttl_ms and operation.HasField("put") and not request.idempotency_key:
         named = repr((request.request_id, operation.key, operation.ttl_ms)).encode()
         request.fallback_lease = int.from_bytes(hashlib.sha256(named).digest()[:8]) >> 1 | 1

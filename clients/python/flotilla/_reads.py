@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Literal
 
 from ._errors import Invalid
-from ._values import Data, Row, to_bytes
+from ._values import Data, Row, deadline_of, to_bytes
 from .v1 import kv_pb2 as kv
 
 Mode = Literal["linearizable", "follower", "read_index", "snapshot", "stale"]
@@ -13,6 +13,8 @@ MODES = {"linearizable": kv.READ_MODE_LINEARIZABLE, "follower": kv.READ_MODE_FOL
          "read_index": kv.READ_MODE_READ_INDEX, "snapshot": kv.READ_MODE_SNAPSHOT,
          "stale": kv.READ_MODE_STALE}
 PAGE_ROWS = 1000
+SET_KEY, SET_VALUE, SET_VERSION, SET_EXPIRES_AT = (
+    vars(Row)[name].__set__ for name in ("key", "value", "version", "expires_at"))
 
 
 def to_mode(mode: Mode) -> "kv.ReadMode":
@@ -21,8 +23,18 @@ def to_mode(mode: Mode) -> "kv.ReadMode":
     return MODES[mode]
 
 
+def new_row(key: bytes, found: kv.GetResponse | kv.Row) -> Row:
+    """It fills the slots itself, because the constructor of a frozen dataclass is much slower."""
+    row, deadline_ms = object.__new__(Row), found.expires_at_ms
+    SET_KEY(row, key)
+    SET_VALUE(row, found.value)
+    SET_VERSION(row, found.version)
+    SET_EXPIRES_AT(row, deadline_of(deadline_ms) if deadline_ms else None)
+    return row
+
+
 def row_of(key: bytes, answer: kv.GetResponse) -> Row | None:
-    return Row(key, answer.value, answer.version) if answer.found else None
+    return new_row(key, answer) if answer.found else None
 
 
 async def get_all(keys: Iterable[Data],
@@ -88,7 +100,7 @@ class AsyncScan:
         while not self._rows and self._has_more and self._left != 0:
             self._request.row_limit = min(self._left or PAGE_ROWS, PAGE_ROWS)
             page = (await self._ask(self._request)).scan
-            self._rows += (Row(row.key, row.value, row.version) for row in page.rows)
+            self._rows += [new_row(row.key, row) for row in page.rows]
             self._request.page_token = page.next_page_token
             self._version, self._has_more = page.as_of, page.more
             if self._left:

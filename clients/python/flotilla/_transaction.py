@@ -1,6 +1,7 @@
 """What a transaction's function can do."""
 
 from collections.abc import Coroutine, Iterable
+from datetime import datetime
 from typing import Any
 
 from . import _writes as writes
@@ -76,16 +77,18 @@ class BufferedWrites:
         """For `with`: an exception drops the block's writes, and is passed on. It nests."""
         return Savepoint(self._attempt)
 
-    def put(self, key: Data, value: Data, *, lease: int | None = None,
-            ttl: float | None = None) -> None:
-        """Sets the key, which ends `ttl` seconds after the commit, or with `lease`. The commit is
-        refused if that lease has ended."""
-        self._attempt.write(writes.put(key, value, ttl=ttl), lease)
+    def put(self, key: Data, value: Data, *, lease: int | None = None, ttl: float | None = None,
+            expires_at: datetime | None = None, keep_ttl: bool = False) -> None:
+        """As flotilla.put. The key may instead end with `lease`. The commit is refused if that
+        lease has ended."""
+        operation = writes.put(key, value, ttl=ttl, expires_at=expires_at, keep_ttl=keep_ttl)
+        self._attempt.write(operation, lease)
 
-    def insert(self, key: Data, value: Data, *, lease: int | None = None,
-               ttl: float | None = None) -> None:
+    def insert(self, key: Data, value: Data, *, lease: int | None = None, ttl: float | None = None,
+               expires_at: datetime | None = None, keep_ttl: bool = False) -> None:
         """As `put`, but the commit is refused if the key already has a value."""
-        self._attempt.write(writes.insert(key, value, ttl=ttl), lease)
+        operation = writes.insert(key, value, ttl=ttl, expires_at=expires_at, keep_ttl=keep_ttl)
+        self._attempt.write(operation, lease)
 
     def delete(self, key: Data) -> None:
         """Removes the key, if it exists."""
@@ -99,18 +102,24 @@ class BufferedWrites:
 
     def add(self, key: Data, delta: int, minimum: int | None = None, maximum: int | None = None,
             escrow: bool = False, *, journal: bool = False, note: Data | None = None,
-            wide: bool = False, must_exist: bool = False) -> None:
+            wide: bool = False, must_exist: bool = False, ttl: float | None = None,
+            expires_at: datetime | None = None, keep_ttl: bool = False) -> None:
         """As flotilla.add. The commit is refused if the sum is out of bounds."""
         self._attempt.write(writes.add(key, delta, minimum, maximum, escrow, journal=journal,
-                                       note=note, wide=wide, must_exist=must_exist))
+                                       note=note, wide=wide, must_exist=must_exist, ttl=ttl,
+                                       expires_at=expires_at, keep_ttl=keep_ttl))
 
-    def max(self, key: Data, number: int) -> None:
+    def max(self, key: Data, number: int, *, ttl: float | None = None,
+            expires_at: datetime | None = None, keep_ttl: bool = False) -> None:
         """Keeps the greater of the key's number and this one, which a missing key takes."""
-        self._attempt.write(writes.max(key, number))
+        operation = writes.max(key, number, ttl=ttl, expires_at=expires_at, keep_ttl=keep_ttl)
+        self._attempt.write(operation)
 
-    def min(self, key: Data, number: int) -> None:
+    def min(self, key: Data, number: int, *, ttl: float | None = None,
+            expires_at: datetime | None = None, keep_ttl: bool = False) -> None:
         """Keeps the smaller of the key's number and this one, which a missing key takes."""
-        self._attempt.write(writes.min(key, number))
+        operation = writes.min(key, number, ttl=ttl, expires_at=expires_at, keep_ttl=keep_ttl)
+        self._attempt.write(operation)
 
     def confirm(self, hold: int | str, keep_amount: int | None = None) -> None:
         """Confirms the hold at the commit, or only `keep_amount` of it. The commit is refused if

@@ -20,16 +20,23 @@ EPOCH = datetime.datetime.fromtimestamp(0, datetime.UTC)
 MILLISECOND = datetime.timedelta(milliseconds=1)
 COUNTER_BITS = 18  # of a version, below its milliseconds
 ID_PREFIX_BYTES_MAX = 40
+DEADLINE_MS_MIN, DEADLINE_MS_MAX = 10**12, 2**45
 YES = "1", "t", "true", "y", "yes", "on", "enable", "enabled"
 
 
+@has_gained_fields
 @dataclasses.dataclass(frozen=True, slots=True)
 class Row:
-    """A key, its value, and the version of the write that set it."""
+    """A key, its value, and the version of the write that set it.
+
+    `expires_at` is None if the key has no deadline, or if the transaction that reads it has written
+    it. Comparisons leave it out, since the version implies it."""
 
     key: bytes
     value: bytes
     version: int
+    expires_at: datetime.datetime | None = dataclasses.field(default=None, kw_only=True,
+                                                             compare=False)
 
     @property
     def text(self) -> str:
@@ -45,13 +52,16 @@ class Row:
         return number
 
 
+@has_gained_fields
 @dataclasses.dataclass(frozen=True, slots=True)
 class Event(Row):
-    """A change of a key. `previous_version` is 0 if there was none."""
+    """A change of a key. `previous_version` is 0 if there was none. With `expired`, the key was
+    `deleted` because `expires_at` had passed."""
 
     deleted: bool
     previous_version: int
     previous_value: bytes
+    expired: bool = dataclasses.field(default=False, kw_only=True, compare=False)
 
 
 @has_gained_fields
@@ -227,12 +237,31 @@ def to_moment(moment: Moment) -> int:
         raise TypeError(f"expected a version as int, or a datetime with a zone, not {moment!r}")
     if not isinstance(moment, datetime.datetime):
         return to_version(moment)
-    if moment.utcoffset() is None:
-        raise Invalid(f"the time {moment} has no zone; give it a tzinfo, or call its astimezone()")
-    next_ms = (moment - EPOCH) // MILLISECOND + 1
+    next_ms = since_epoch(moment) // MILLISECOND + 1
     if not 0 < next_ms <= 2**(63 - COUNTER_BITS):
         raise Invalid(f"a time must lie between the years 1970 and 3084, unlike {moment}")
     return (next_ms << COUNTER_BITS) - 1
+
+
+def since_epoch(time: datetime.datetime) -> datetime.timedelta:
+    if time.utcoffset() is None:
+        raise Invalid(f"the time {time} has no zone; give it a tzinfo, or call its astimezone()")
+    return time - EPOCH
+
+
+def to_deadline_ms(expires_at: datetime.datetime) -> int:
+    """It rounds up, so that no key goes early."""
+    if not isinstance(expires_at, datetime.datetime):
+        raise TypeError(f"expected a datetime with a zone as expires_at, not {expires_at!r}; "
+                        "give seconds from now as ttl")
+    deadline_ms = -(-since_epoch(expires_at) // MILLISECOND)
+    if not DEADLINE_MS_MIN <= deadline_ms <= DEADLINE_MS_MAX:
+        raise Invalid(f"a key can expire in the years 2001 to 3084, not at {expires_at}")
+    return deadline_ms
+
+
+def deadline_of(deadline_ms: int) -> datetime.datetime | None:
+    return EPOCH + deadline_ms * MILLISECOND if deadline_ms else None
 
 
 def time_of(version: int) -> datetime.datetime:

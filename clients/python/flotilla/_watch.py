@@ -11,7 +11,7 @@ from ._link import KEY_VALUE, Code, Failure, Link, Stream
 from ._server import Server
 from ._session import Attempts, Session
 from ._threads import cancel
-from ._values import Event, to_wait
+from ._values import Event, deadline_of, to_wait
 from .v1 import kv_pb2 as kv
 
 # Pings are answered by a proxy, or by a server that is cut off, so a silent stream is given up. An
@@ -172,8 +172,10 @@ class AsyncWatch:
         for event in answer.events:
             if event.version > self._newest.get(event.key, 0):
                 self._newest[event.key] = event.version
-                self._events.append(Event(event.key, event.value, event.version, event.deleted,
-                                          event.previous_version, event.previous_value))
+                self._events.append(Event(
+                    event.key, event.value, event.version, event.deleted, event.previous_version,
+                    event.previous_value, expires_at=deadline_of(event.expires_at_ms),
+                    expired=event.expired))
         if answer.progress > self._request.after:
             self._request.after, self._silence_s = answer.progress, SILENCE_S
             self._newest = {key: version for key, version in self._newest.items()

@@ -2,10 +2,11 @@
 
 import math
 from collections.abc import Iterable
+from datetime import datetime
 
 from ._errors import Invalid, Refused, quoted
-from ._values import (Data, TuplePrefix, Written, hold_name, is_int64, to_bytes, to_fingerprint,
-                      to_flag, to_hold_id, to_idempotency_key, to_int64, to_one_key,
+from ._values import (Data, TuplePrefix, Written, hold_name, is_int64, to_bytes, to_deadline_ms,
+                      to_fingerprint, to_flag, to_hold_id, to_idempotency_key, to_int64, to_one_key,
                       to_request_id, to_scope, to_seconds, to_span, to_version, to_wide)
 from .v1 import kv_pb2 as kv
 
@@ -25,16 +26,34 @@ def to_ttl_ms(ttl: float) -> int:
     return math.ceil(to_seconds(ttl) * 1000)
 
 
-def put(key: Data, value: Data, *, ttl: float | None = None) -> kv.Operation:
-    """Sets the key. It is deleted after `ttl` seconds, at least 1, unless it is written again."""
-    return kv.Operation(key=to_bytes(key), put=to_bytes(value),
-                        ttl_ms=None if ttl is None else to_ttl_ms(ttl))
+def with_deadline(operation: kv.Operation, ttl: float | None, expires_at: datetime | None,
+                  keep_ttl: bool) -> kv.Operation:
+    if ttl is not None and expires_at is not None:
+        raise Invalid("give either a ttl or expires_at")
+    if ttl is not None:
+        operation.ttl_ms = to_ttl_ms(ttl)
+    if expires_at is not None:
+        operation.expires_at_ms = to_deadline_ms(expires_at)
+    if to_flag(keep_ttl):
+        operation.keep_ttl = True
+    return operation
 
 
-def insert(key: Data, value: Data, *, ttl: float | None = None) -> kv.Operation:
+def put(key: Data, value: Data, *, ttl: float | None = None, expires_at: datetime | None = None,
+        keep_ttl: bool = False) -> kv.Operation:
+    """Sets the key. Unless it is written again, it is deleted `ttl` seconds after the commit, at
+    least 1, or at the time `expires_at`. With `keep_ttl`, these apply only to a new key: one that
+    has a value keeps its deadline or lease, or stays permanent. With none of the three, the key
+    becomes permanent."""
+    operation = kv.Operation(key=to_bytes(key), put=to_bytes(value))
+    return with_deadline(operation, ttl, expires_at, keep_ttl)
+
+
+def insert(key: Data, value: Data, *, ttl: float | None = None,
+           expires_at: datetime | None = None, keep_ttl: bool = False) -> kv.Operation:
     """As `put`, but refuses the write if the key already has a value."""
-    return kv.Operation(key=to_bytes(key), insert=to_bytes(value),
-                        ttl_ms=None if ttl is None else to_ttl_ms(ttl))
+    operation = kv.Operation(key=to_bytes(key), insert=to_bytes(value))
+    return with_deadline(operation, ttl, expires_at, keep_ttl)
 
 
 def delete(key: Data) -> kv.Operation:
@@ -74,13 +93,17 @@ def span_to_delete(prefix: Data | None, start: Data | None, end: Data | None,
 
 def add(key: Data, delta: int, minimum: int | None = None, maximum: int | None = None,
         escrow: bool = False, *, journal: bool = False, note: Data | None = None,
-        wide: bool = False, must_exist: bool = False,
-        give_back_if_exists: bool = False) -> kv.Operation:
+        wide: bool = False, must_exist: bool = False, give_back_if_exists: bool = False,
+        ttl: float | None = None, expires_at: datetime | None = None,
+        keep_ttl: bool = False) -> kv.Operation:
     """Adds to a number, and refuses the write if the sum is out of bounds. A missing key counts as
     0, unless it `must_exist`. With `escrow` it returns no sum, and writes over several ranges can
     share the key. With `journal` or a `note`, it leaves an entry for `statement`. With `wide`, all
     numbers may have 128 bits instead of 64. With `give_back_if_exists`, a hold drops this add's
-    give-back if the key has been deleted, and ends all the same."""
+    give-back if the key has been deleted, and ends all the same.
+
+    `ttl`, `expires_at` and `keep_ttl` are as in `put`. An add with a journal or of a hold can have
+    none of them."""
     wide = to_flag(wide)
     action = kv.Add(minimum=to_bound(minimum, wide), maximum=to_bound(maximum, wide),
                     escrow=to_flag(escrow), journal=to_flag(journal) or note is not None,
@@ -90,7 +113,7 @@ def add(key: Data, delta: int, minimum: int | None = None, maximum: int | None =
         action.wide_delta = to_wide(delta)
     else:
         action.delta = to_int64(delta, WIDE_ADVICE)
-    return kv.Operation(key=to_bytes(key), add=action)
+    return with_deadline(kv.Operation(key=to_bytes(key), add=action), ttl, expires_at, keep_ttl)
 
 
 def to_bound(bound: int | None, wide: bool) -> kv.Bound | None:
@@ -101,14 +124,20 @@ def to_bound(bound: int | None, wide: bool) -> kv.Bound | None:
     return kv.Bound(value=to_int64(bound, WIDE_ADVICE))
 
 
-def max(key: Data, number: int) -> kv.Operation:
-    """Keeps the greater of the key's number and this one, which a missing key takes."""
-    return kv.Operation(key=to_bytes(key), max=to_int64(number))
+def max(key: Data, number: int, *, ttl: float | None = None, expires_at: datetime | None = None,
+        keep_ttl: bool = False) -> kv.Operation:
+    """Keeps the greater of the key's number and this one, which a missing key takes. The options
+    are as in `put`."""
+    operation = kv.Operation(key=to_bytes(key), max=to_int64(number))
+    return with_deadline(operation, ttl, expires_at, keep_ttl)
 
 
-def min(key: Data, number: int) -> kv.Operation:
-    """Keeps the smaller of the key's number and this one, which a missing key takes."""
-    return kv.Operation(key=to_bytes(key), min=to_int64(number))
+def min(key: Data, number: int, *, ttl: float | None = None, expires_at: datetime | None = None,
+        keep_ttl: bool = False) -> kv.Operation:
+    """Keeps the smaller of the key's number and this one, which a missing key takes. The options
+    are as in `put`."""
+    operation = kv.Operation(key=to_bytes(key), min=to_int64(number))
+    return with_deadline(operation, ttl, expires_at, keep_ttl)
 
 
 def if_exists(key: Data) -> kv.Guard:
