@@ -41,8 +41,8 @@ func MayDamageLedgers(operation Operation) Operation {
 
 // WithTTL gives a Put, Insert, Add, Max or Min a time to live of at least a second. The key is
 // deleted so long after the write, unless it is written again. An operation without WithTTL,
-// WithExpiresAt or KeepTTL makes its key permanent. An Add with a Journal or of a hold can have none
-// of them.
+// WithExpiresAt or KeepTTL makes its key permanent. An Add with a Journal or of a hold can have
+// none of them.
 func WithTTL(operation Operation, ttl time.Duration) Operation {
 	operation.TtlMs = toMillis(ttl)
 	if operation.TtlMs == 0 {
