@@ -50,7 +50,10 @@ bool range_audit_command(const struct range_auditor *auditor, const struct txn_c
         has_room = has_room || audit_has_room_for_data();
         if (!has_room) return false;
         record(auditor, rule,
-               range_op_expires(op) && !txn_op_traits(op->kind)->computes ? "put with lease" : txn_op_traits(op->kind)->name, op->key);
+               range_op_expires(op) && !txn_op_traits(op->kind)->computes
+                   ? "put with lease"
+                   : txn_op_traits(op->kind)->name,
+               op->key);
     }
     return true;
 }

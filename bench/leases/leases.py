@@ -1,9 +1,9 @@
 #!/usr/bin/python3
-"""What do holds, leases, locks and idempotency keys cost?
+"""What do holds, leases, locks, ttls and idempotency keys cost?
 
 Measures holds on one hot counter beside PostgreSQL, 100,000 holds that lapse together, renewals and
-expiries beside etcd, the hand-over of a lock, and idempotency keys against request ids. Takes about
-five minutes a round."""
+expiries beside etcd, the hand-over of a lock, idempotency keys against request ids, and a million
+keys that expire together. Takes about seven minutes a round."""
 
 import argparse
 import pathlib
@@ -21,6 +21,7 @@ import hold_rounds  # noqa: E402
 import lease_rounds  # noqa: E402
 import manual  # noqa: E402
 import measure  # noqa: E402
+import ttl_rounds  # noqa: E402
 from experiment import say  # noqa: E402
 
 GROUPS: dict[str, Callable[[argparse.Namespace], list[floors.Figure]]] = {
@@ -31,6 +32,8 @@ GROUPS: dict[str, Callable[[argparse.Namespace], list[floors.Figure]]] = {
     "lock": lease_rounds.lock,
     "etcd-lock": lease_rounds.etcd_lock,
     "keys": hold_rounds.keys,
+    "ttl": ttl_rounds.ttl,
+    "ttl-beside": ttl_rounds.ttl_beside,
 }
 
 

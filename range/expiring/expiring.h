@@ -42,7 +42,8 @@ void range_no_deadlines_apply(struct range_replica *replica, const struct raft_e
 /* ---- overdue.c ---- */
 
 /* The `present_us` of a read that has come at `arrived_us`. */
-static inline uint64_t range_overdue_present_us(const struct range_request *read, uint64_t arrived_us) {
+static inline uint64_t range_overdue_present_us(const struct range_request *read,
+                                                uint64_t arrived_us) {
     if (read->read_mode < RANGE_READ_STALE || read->at == RANGE_AT_NOW) return arrived_us;
     return read->fresh_us > 0 && read->fresh_us < arrived_us ? arrived_us - read->fresh_us : 0;
 }

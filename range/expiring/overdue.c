@@ -50,7 +50,8 @@ static bool can_commit(const struct range_replica *replica) {
 /* ---- reads ---- */
 
 /* True: the key can go. One that a split has taken away is for its new range to judge. */
-static bool hasten(struct range_replica *replica, struct slice key, const struct range_row *row, uint64_t now_ms) {
+static bool hasten(struct range_replica *replica, struct slice key, const struct range_row *row,
+                   uint64_t now_ms) {
     if (!is_overdue(row, now_ms)) return false;
     if (!range_descriptor_contains(&replica->descriptor, key)) return true;
     if (range_expiring_is_held(replica, key, row->meta.deadline_ms)) return false;
@@ -72,7 +73,8 @@ static bool hasten_all(struct range_replica *replica, const struct slice *keys,
 void range_overdue_reply(struct range_worker *worker, struct range_replica *replica,
                          struct range_session *session, const struct slice *keys,
                          const struct range_reply *reply) {
-    const bool is_late = range_overdue_is_shown(worker->store, reply) && range_expires_keys(worker->store);
+    const bool is_late =
+        range_overdue_is_shown(worker->store, reply) && range_expires_keys(worker->store);
     const bool leads = replica && replica->leads;
     if (is_late && leads && can_commit(replica) && hasten_all(replica, keys, reply)) {
         wait_for_command(replica, session, reply->call_id);

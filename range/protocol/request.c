@@ -75,7 +75,8 @@ static void encode_read_mode(struct buf *frame, const struct range_request *requ
     bool limited = request->read_mode == RANGE_READ_STALE && request->max_age_ms > 0;
     encode_u8(frame, (uint8_t)(request->read_mode | (limited ? MODE_MAX_AGE : 0) |
                                (request->follower ? MODE_FOLLOWER : 0) |
-                               (request->is_part ? MODE_PART : 0) | (request->fresh_us > 0 ? MODE_FRESH : 0)));
+                               (request->is_part ? MODE_PART : 0) |
+                               (request->fresh_us > 0 ? MODE_FRESH : 0)));
     if (request->read_mode == RANGE_READ_AT) encode_u64(frame, request->at);
     if (request->fresh_us > 0) encode_varint(frame, request->fresh_us);
     if (limited) encode_varint(frame, request->max_age_ms);

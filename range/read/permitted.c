@@ -140,7 +140,8 @@ static bool serve(struct visit *visit, struct range_permit *permit,
     if (!fits_replica(visit, replica, request)) return false;
     if (!(request->kind == RANGE_GET ? get : scan)(visit, permit, request, &reply)) return false;
     reply.present_us = range_overdue_present_us(request, visit->now_us);
-    if (replica->range_state.has_deadlines && range_overdue_is_shown(visit->store, &reply)) return false;
+    if (replica->range_state.has_deadlines && range_overdue_is_shown(visit->store, &reply))
+        return false;
     if (visit->replies.len == 0) range_frame_begin(&visit->replies);
     range_reply_encode(&visit->replies, &reply);
     return true;

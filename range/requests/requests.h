@@ -88,10 +88,10 @@ struct range_pending {
     uint64_t index;         /* READ, in reads.indexed: what must be applied */
     uint64_t index_least;   /* READ: whatever the index that it gets says */
     uint64_t seen;          /* WATCH: nothing happened to its keys up to this commit timestamp */
-    struct range_sleeper *sleeper; /* WATCH: its place in the index by key; NULL: awake */
-    uint64_t lock_bytes;           /* a prewrite: reserved in the table of locks */
-    uint64_t to_node;              /* TRANSFER */
-    uint64_t at;                   /* READ: its timestamp; 0: the newest state */
+    struct range_sleeper *sleeper;  /* WATCH: its place in the index by key; NULL: awake */
+    uint64_t lock_bytes;            /* a prewrite: reserved in the table of locks */
+    uint64_t to_node;               /* TRANSFER */
+    uint64_t at;                    /* READ: its timestamp; 0: the newest state */
     uint64_t issued_ts, present_us; /* READ: as in range_request */
     uint64_t answer; /* READ, in worker->reads->timed: the oracle's answer that it waits for */
 };

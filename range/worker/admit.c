@@ -706,7 +706,9 @@ static void admit_call(struct admission *call) {
     }
     if (!check_barred(call)) return;
     bool reads = call->request.kind == RANGE_GET || call->request.kind == RANGE_SCAN;
-    if (reads) call->request.present_us = range_overdue_present_us(&call->request, call->frame->arrived_us);
+    if (reads)
+        call->request.present_us =
+            range_overdue_present_us(&call->request, call->frame->arrived_us);
     bool is_behind = reads && !call->replica->leads && range_apply_keep_up(call->replica);
     if (reads && is_stale_read(call)) {
         admit_stale_read(call, is_behind);

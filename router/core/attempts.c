@@ -117,7 +117,8 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
         request.read_mode = RANGE_READ_AT; /* stale.c */
         request.follower = true;
     }
-    if (call->chosen_us > 0 && request.read_mode == RANGE_READ_AT && call->at != RANGE_AT_NOW && !request.follower && router_has(call->router, FEATURE_DEADLINES))
+    if (call->chosen_us > 0 && request.read_mode == RANGE_READ_AT && call->at != RANGE_AT_NOW &&
+        !request.follower && router_has(call->router, FEATURE_DEADLINES))
         request.fresh_us = 1 + call->router->now_us - call->chosen_us;
     if (call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE) request.split_key = call->anchor;
     if (call->op == ROUTER_CHANGE_REPLICAS) request.epoch = call->epoch;

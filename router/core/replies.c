@@ -247,7 +247,8 @@ static void on_again(struct router_part *part) {
         call->chosen_us = 0;
         call->at = RANGE_AT_NOW;
         call->stale_seen = false;
-        router_part_ready(call->op == ROUTER_GET ? router_get_start_over(call) : router_scan_start_over(call));
+        router_part_ready(call->op == ROUTER_GET ? router_get_start_over(call)
+                                                 : router_scan_start_over(call));
     }
 }
 

@@ -3,11 +3,9 @@
 
 # Takes about 10 s.
 
-import json
 import subprocess
 import time
 import unittest
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import cluster
@@ -55,29 +53,31 @@ class Expiring(unittest.TestCase):
     def test_the_shell_lets_keys_expire(self) -> None:
         self.shell("txn", statements="put shell/0 v\nttl 1s\ninsert shell/1 v\nput shell/2 v\n"
                                      "ttl off\nput shell/3 v\ncommit\n")
-        self.shell("write", "--ttl", "1s", "--insert", "shell/4 v", "--add", "shell/5 1")
+        self.shell("write", "--ttl", "1s", "--insert", "shell/4 v", "--put", "shell/5 v")
         self.shell("put", "shell/6", "v", "--ttl", "1s")
         self.shell("put", "shell/7", "v", "--ttl", "1s", "--idempotency-key", "shell")
-        self.await_end(*(f"shell/{number}" for number in (1, 2, 4, 6, 7)))
+        self.await_end(*(f"shell/{number}" for number in (1, 2, 4, 5, 6, 7)))
         self.assertEqual([row.key for row in self.db.scan("shell/")],
-                         [b"shell/0", b"shell/3", b"shell/5"])
-        for ttl, said in ("1s", "a counter cannot expire"), ("5", "unit"), ("", "is empty"):
+                         [b"shell/0", b"shell/3"])
+        for ttl, said in ("5", "unit"), ("", "is empty"):
             error = command(self.servers, "write", "--ttl", ttl, "--add", "n 1", code=2)
             self.assertIn(said, error)
 
-    def test_refreshes_share_leases_that_no_call_changes(self) -> None:
-        ttl = 100 * DAY_S  # such a lease serves for hours
-        with ThreadPoolExecutor(16) as pool:
-            list(pool.map(lambda number: self.db.put(f"session/{number % 50}", "v", ttl=ttl),
-                          range(400)))
-        listed = map(json.loads, self.shell("lease", "list", "--json").splitlines())
-        shared = [lease["id"] for lease in listed if int(lease["ttl_ms"]) >= ttl * 1000]
-        self.assertIn(len(shared), range(1, 50))
-        for words in ("revoke",), ("keep-alive", "--once"):
-            self.assertIn("share this lease",
-                          command(self.servers, "lease", *words, shared[0], code=5))
-        command(self.servers, "put", "intruder", "v", "--lease", shared[0], code=1)
-        self.assertEqual(len(list(self.db.scan("session/"))), 50)
+    def test_a_ttl_needs_no_lease_and_no_room_in_a_write(self) -> None:
+        keys = [f"{'ak'[number % 2]}/session/{number}" for number in range(9000)]
+        self.db.write(*(put(key, "v", ttl=100 * DAY_S) for key in keys))
+        self.assertEqual(len({row.expires_at for row in self.db.get_many(keys)}), 1)
+        self.assertEqual(self.shell("lease", "list", "--json"), "")
+
+    def test_a_scan_over_ranges_shows_no_key_that_was_overdue(self) -> None:
+        """Such keys arrive faster than they go, so the scan must start over."""
+        kept = [f"{letter}/scan".encode() for letter in "iks"] + [b"u/scan"]
+        self.db.write(*(put(key, "v") for key in kept))
+        for reverse in False, True:
+            self.db.write(*(put(f"{letter}/scan/{number}", "v", expires_at=time.time() - 60)
+                            for letter in "iku" for number in range(3000)))
+            rows = self.db.scan(start="i", end="v", reverse=reverse)
+            self.assertEqual(sorted(row.key for row in rows if b"/scan" in row.key), kept)
 
     def test_a_ttl_goes_with_keys_holds_and_other_leases(self) -> None:
         db = self.db
@@ -99,8 +99,8 @@ class Expiring(unittest.TestCase):
 
     def test_what_cannot_expire_changes_nothing(self) -> None:
         db, key = self.db, "never"
-        with self.assertRaisesRegex(flotilla.Invalid, "a counter cannot expire"):
-            db.write(put(key, "1", ttl=60), add(key, 1))
+        with self.assertRaisesRegex(flotilla.Invalid, "with a journal cannot expire"):
+            db.write(add(key, 1, journal=True, ttl=60))
         with self.assertRaisesRegex(flotilla.Invalid, "either a ttl or a lease"):
             db.write(put(key, "1", ttl=60), lease=1)
         with self.assertRaisesRegex(flotilla.Invalid, "either a ttl or a lease"):
