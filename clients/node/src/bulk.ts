@@ -28,7 +28,7 @@ export interface BulkRow {
   readonly expiresAt?: Date;
 }
 
-export type BulkRows = Iterable<Pair | BulkRow> | AsyncIterable<Pair | BulkRow>;
+export type BulkRows = Pairs | Iterable<Pair | BulkRow> | AsyncIterable<Pair | BulkRow>;
 
 export interface BulkOptions extends CallOptions {
   /** Keys without an `expiresAt` are deleted so long after their batch. At least 1,000. */
