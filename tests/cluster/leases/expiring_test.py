@@ -6,6 +6,7 @@
 import subprocess
 import time
 import unittest
+from datetime import datetime, timezone
 from typing import Any
 
 import cluster
@@ -14,6 +15,7 @@ from histories import command, flotilla
 
 add, insert, put = flotilla.add, flotilla.insert, flotilla.put
 DAY_S = 86400
+LONG_AGO = datetime(2020, 1, 1, tzinfo=timezone.utc)
 
 
 class Expiring(unittest.TestCase):
@@ -74,7 +76,7 @@ class Expiring(unittest.TestCase):
         kept = [f"{letter}/scan".encode() for letter in "iks"] + [b"u/scan"]
         self.db.write(*(put(key, "v") for key in kept))
         for reverse in False, True:
-            self.db.write(*(put(f"{letter}/scan/{number}", "v", expires_at=time.time() - 60)
+            self.db.write(*(put(f"{letter}/scan/{number}", "v", expires_at=LONG_AGO)
                             for letter in "iku" for number in range(3000)))
             rows = self.db.scan(start="i", end="v", reverse=reverse)
             self.assertEqual(sorted(row.key for row in rows if b"/scan" in row.key), kept)
