@@ -47,10 +47,15 @@ static enum status check_cluster(const struct range_store *store, enum import_ki
     return kind == IMPORT_INCREMENT ? check_standby(store, text) : check_restore(store, text);
 }
 
+static bool is_readable_deletion(struct slice value) {
+    struct decoder in = decoder_make(value);
+    return value.len == 0 || (decode_varint(&in) > 0 && decoder_finished(&in));
+}
+
 static bool is_readable(const struct range_export_row *row, struct arena *arena) {
     struct txn_request_record record;
     struct slice value;
-    if (row->kind == RANGE_EXPORT_DELETION) return true;
+    if (row->kind == RANGE_EXPORT_DELETION) return is_readable_deletion(row->value);
     if (row->kind == RANGE_EXPORT_RECORD)
         return txn_request_record_decode(row->value, arena, &record) == STATUS_OK;
     return range_export_row_user_value(row, &value);
@@ -84,6 +89,23 @@ static enum status check_rows(enum import_kind kind, const struct range_import *
     case IMPORT_TABLE_PART:
     case IMPORT_TABLE:
         break;
+    }
+    return STATUS_OK;
+}
+
+/* In an older cluster, a replica might not read such a row, and no range would look for it when it
+ * is due. UNAVAILABLE, because this node may just not have heard of the upgrade yet. */
+static enum status check_deadlines(const struct range_store *store, struct slice rows,
+                                   struct buf *text) {
+    if (range_store_has(store, FEATURE_DEADLINES)) return STATUS_OK;
+    struct decoder in = decoder_make(rows);
+    for (struct range_export_row row; range_export_row_decode(&in, &row);) {
+        if (range_export_row_deadline_ms(&row) == 0) continue;
+        buf_printf(text,
+                   "the backup has keys with a ttl, which need cluster version %u; run `flotilla "
+                   "admin upgrade finalize` on this cluster",
+                   feature_version(FEATURE_DEADLINES));
+        return STATUS_UNAVAILABLE;
     }
     return STATUS_OK;
 }
@@ -172,6 +194,7 @@ enum status range_import_admit(struct range_replica *replica, struct range_clien
     const enum import_kind kind = decode_import(replica, request->import, &import);
     enum status status = check_cluster(replica->worker->store, kind, text);
     if (status == STATUS_OK) status = check_rows(kind, &import, text);
+    if (status == STATUS_OK) status = check_deadlines(replica->worker->store, import.rows, text);
     if (status != STATUS_OK) return status;
     *ret_id = (struct raft_log_id){0};
     if (kind == IMPORT_TABLE_PART) return range_import_stage(replica, client, request, &import);

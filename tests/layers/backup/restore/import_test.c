@@ -105,6 +105,24 @@ Test(range_import, refuses_what_the_range_could_not_read_or_does_not_hold) {
         SOLO_EXPECT(solo_ask(import_of(rows[i], false)), RANGE_REPLY_INVALID);
 }
 
+Test(range_import, takes_deadlines_only_from_the_cluster_version_that_has_them) {
+    const struct range_import increment = {.begun_ts = BEGUN_TS, .is_increment = true};
+    struct range_export_row rows[] = {put("h"), put("i")};
+    rows[0].kind = RANGE_EXPORT_EXPIRING;
+    rows[1].kind = RANGE_EXPORT_DELETION;
+    rows[0].value = rows[1].value = SLICE_LITERAL("\x09");
+    solo_start();
+    range_store_set_phase(solo.store, (struct cluster_phase){2, CLUSTER_STANDBY, 1});
+    atomic_store(&solo.store->version, feature_version(FEATURE_DEADLINES) - 1);
+    for (size_t i = 0; i < SOLO_COUNT(rows); i++)
+        SOLO_EXPECT(solo_ask(import_with(increment, rows[i])), RANGE_REPLY_UNAVAILABLE);
+    range_store_set_version(solo.store, feature_version(FEATURE_DEADLINES));
+    for (size_t i = 0; i < SOLO_COUNT(rows); i++)
+        SOLO_EXPECT(solo_ask(import_with(increment, rows[i])), RANGE_REPLY_OK);
+    rows[1].value = SLICE_LITERAL("\x09v");
+    SOLO_EXPECT(solo_ask(import_with(increment, rows[1])), RANGE_REPLY_INVALID);
+}
+
 static int64_t mismatches(void) {
     return atomic_load(&metric_range_installation_mismatches_total.value);
 }
