@@ -54,7 +54,8 @@ static void print_rows(struct listing *listing, struct slice rows) {
     struct range_export_row row;
     struct buf lines = {0};
     while (range_export_row_decode(&in, &row)) {
-        struct range_event event = {row.key, row.ts, row.kind == RANGE_EXPORT_DELETION};
+        struct range_event event = {row.key, row.ts, row.kind == RANGE_EXPORT_DELETION,
+                                    .deadline_ms = range_export_row_deadline_ms(&row)};
         if (!event.deleted && !range_export_row_user_value(&row, &event.value))
             backup_restoring_fail(
                 &listing->state, STATUS_UNSUPPORTED,

@@ -26,6 +26,8 @@ static void append_event(struct buf *out, const struct range_event *event,
         json_add_bytes(object, "value", event->value, style.hex);
     add_version(object, "version", event->version);
     json_add_bool(object, "deleted", event->deleted);
+    if (event->deleted && event->deadline_ms > 0) json_add_bool(object, "expired", true);
+    if (event->deadline_ms > 0) json_add_u64(object, "expires_at_ms", event->deadline_ms);
     if (style.previous && event->previous_version > 0) {
         add_version(object, "previous_version", event->previous_version);
         json_add_bytes(object, "previous_value", event->previous_value, style.hex);

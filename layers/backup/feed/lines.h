@@ -1,6 +1,8 @@
 /* What consumers of a feed read (docs/feeds.md). Versions are strings, because they exceed 2^53.
  *
  *   {"key":"a","value":"1","version":"471411917979648003","deleted":false}
+ *   {"key":"b","version":"471411917979648005","deleted":true,"expired":true,
+ *    "expires_at_ms":1798293754250}
  *   {"resolved":"471411917979648010"}
  */
 #ifndef FLOTILLA_BACKUP_FEED_LINES_H

@@ -143,9 +143,10 @@ static uint64_t follow(struct backup_source *source) {
 static void take_page(struct backup_source *source, const struct router_reply *page) {
     for (uint32_t i = 0; i < page->row_count; i++) {
         const struct range_row *row = &page->rows[i];
-        add_event(
-            &source->events,
-            (struct range_event){.key = row->key, .version = row->version, .value = row->value});
+        add_event(&source->events, (struct range_event){.key = row->key,
+                                                        .version = row->version,
+                                                        .value = row->value,
+                                                        .deadline_ms = row->meta.deadline_ms});
     }
     buf_clear(&source->text);
     source->scanning = page->more;
