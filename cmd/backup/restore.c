@@ -21,7 +21,7 @@ struct restore_options {
     char *at, *prefix, *into;
     struct config_list leave_out;
     struct key_form form;
-    bool overwrite, missing_only, abandon, accept_damage, ignore_holds, share, json;
+    bool overwrite, missing_only, make_permanent, abandon, accept_damage, ignore_holds, share, json;
 };
 
 #define OPTION(...) OPTION_OF(struct restore_options, __VA_ARGS__)
@@ -40,6 +40,10 @@ static const struct config_option restore_options[] = {
     OPTION(
         "missing-only", CONFIG_BOOL, missing_only, "false", "", 0, 0,
         "with --prefix: write only the keys that do not exist, and leave the others as they are"),
+    OPTION("make-permanent", CONFIG_BOOL, make_permanent, "false", "", 0, 0,
+           "with --prefix: restore the keys that were attached to a lease as permanent keys, "
+           "instead of leaving them out",
+           .flag_only = true),
     OPTION("abandon", CONFIG_BOOL, abandon, "false", "", 0, 0,
            "with --prefix: give up an unfinished restore of plain keys into this prefix instead of "
            "continuing it; its keys stay",
@@ -112,8 +116,9 @@ static bool parse_options(struct run *run) {
         buf_printf(&run->job->error, "--into, --overwrite and --missing-only need --prefix");
         return false;
     }
-    if (!options->prefix[0] && options->abandon) {
-        buf_printf(&run->job->error, "--abandon needs --prefix");
+    if (!options->prefix[0] && (options->abandon || options->make_permanent)) {
+        buf_printf(&run->job->error, "%s needs --prefix",
+                   options->abandon ? "--abandon" : "--make-permanent");
         return false;
     }
     if (options->share && options->prefix[0]) {
@@ -152,6 +157,7 @@ static void print_json(const struct backup_restore_report *report) {
     json_add_u64(result, "resumed_bytes", report->kept_bytes);
     json_add_u64(result, "existing_keys", report->existing_keys);
     json_add_u64(result, "leased_keys", report->leased_keys);
+    json_add_u64(result, "expired_keys", report->expired_keys);
     json_add_u64(result, "damaged_objects", report->checked->problem_count);
     common_print_json_take(result);
     buf_done(&version);
@@ -167,6 +173,9 @@ static void print_text(const struct run *run, const struct backup_restore_report
     if (run->options->missing_only || (report->existing_keys > 0 && report->continued_ts > 0))
         printf("left %" PRIu64 " existing key%s unchanged\n", report->existing_keys,
                report->existing_keys == 1 ? "" : "s");
+    if (report->expired_keys > 0)
+        printf("left out %" PRIu64 " key%s that had expired\n", report->expired_keys,
+               report->expired_keys == 1 ? "" : "s");
 }
 
 static void explain_remains(const struct run *run, const struct backup_restore_report *report) {
@@ -208,9 +217,12 @@ static void warn_of_damage(const struct backup_verify *checked) {
 
 static void warn_of_leases(const struct run *run, uint64_t count) {
     if (count == 0) return;
-    common_complain_text(restore_table.command, "%" PRIu64 " %s %s", count,
-                         count == 1 ? "key had a lease, and was" : "keys had leases, and were",
-                         run->options->missing_only ? "left out" : "made permanent");
+    common_complain_text(
+        restore_table.command, "%" PRIu64 " %s %s", count,
+        count == 1 ? "key had a lease, and was" : "keys had leases, and were",
+        run->options->make_permanent
+            ? "made permanent"
+            : "left out; --make-permanent restores such keys without their leases");
 }
 
 static void warn_of_entries(uint64_t count) {
@@ -354,6 +366,8 @@ static int run_restore(struct run *run) {
     config.into = slice_from_buf(&run->into);
     config.is_of_tuple = key_form_is_tuple(run->options->form, config.prefix);
     config.existing = existing_of(run->options);
+    config.makes_permanent = run->options->make_permanent;
+    config.wall_ms = clock_wall_ms(clock_system());
     config.accepts_damage = run->options->accept_damage;
     config.left_out_count = (uint32_t)ids->count;
     config.left_out = left_out;

@@ -3,16 +3,19 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "base/prefix.h"
 #include "layers/backup/archive/runs.h"
 #include "layers/backup/restore/history.h"
 #include "layers/backup/restore/ledgers.h"
-#include "storage/row_meta.h"
+#include "storage/mvcc.h"
 #include "txn/reserved.h"
 
 /* Small, because the cluster has other clients. */
 #define WRITES_MAX 2U
 #define WRITE_KEYS_MAX 1000U
+/* Timestamps run ahead of the time of day after an election of placement, or after a restore. */
+#define OVERDUE_MARGIN_MS 15000U
 
 struct backup_prefix {
     struct backup_restoring *state;
@@ -22,6 +25,7 @@ struct backup_prefix {
     struct backup_merge *merge; /* NULL: all is sent */
     struct buf key, batch;
     uint32_t batch_keys;
+    uint64_t overdue_ms; /* a key with an earlier deadline is left out; the ranges expire others */
     struct backup_history history;
     struct backup_ledgers ledgers;
     bool has_other_rows; /* than those of ledgers */
@@ -38,6 +42,13 @@ static uint64_t bytes_of_bases(const struct backup_restoring *state) {
             bytes += state->plan.pieces[i].row_bytes;
     }
     return bytes;
+}
+
+/* A time that has passed, unless both the cluster's clock and this process's are ahead. */
+static uint64_t passed_ms(const struct backup_restoring *state) {
+    const uint64_t cluster_ms = state->cluster_ts >> MVCC_TS_COUNTER_BITS;
+    const uint64_t ms = cluster_ms - min_u64(cluster_ms, OVERDUE_MARGIN_MS);
+    return state->config.wall_ms > 0 ? min_u64(ms, state->config.wall_ms) : ms;
 }
 
 /* The copier judges a single whole ledger, since it can go on with its own copy. */
@@ -65,6 +76,7 @@ struct backup_prefix *backup_prefix_new(struct backup_layers *layers,
                                      .unfinished = unfinished,
                                      .merge = backup_layers_read(layers, config->prefix),
                                      .history.sender = sender,
+                                     .overdue_ms = passed_ms(sender->state),
                                      .ledgers = {sender->state, layers}};
     sender->state->report.expected_bytes = bytes_of_bases(sender->state);
     if (config->existing == BACKUP_EXISTING_REFUSE) demand_emptiness(prefix);
@@ -91,6 +103,11 @@ static void send_batch(struct backup_prefix *prefix) {
     prefix->batch_keys = 0;
 }
 
+static bool is_overdue(const struct backup_prefix *prefix, const struct range_export_row *row) {
+    const uint64_t deadline_ms = range_export_row_deadline_ms(row);
+    return deadline_ms > 0 && deadline_ms < prefix->overdue_ms;
+}
+
 static void rehearse(struct backup_prefix *prefix, const struct range_export_row *row) {
     prefix->state->report.rehearsed_keys++;
     prefix->state->report.rehearsed_bytes += row->key.len + row->value.len;
@@ -104,11 +121,27 @@ static void rehearse(struct backup_prefix *prefix, const struct range_export_row
         backup_restoring_fail(prefix->state, STATUS_UNSUPPORTED,
                               "the prefix has rows that this release cannot write; use the release "
                               "that made the backup");
+    if (row->kind == RANGE_EXPORT_EXPIRING && !is_overdue(prefix, row) &&
+        !feature_is_on(FEATURE_DEADLINES, router_cluster_version(prefix->state->config.router)))
+        backup_restoring_fail(prefix->state, STATUS_UNSUPPORTED,
+                              "the prefix has keys with a ttl, which need cluster version %u; "
+                              "upgrade this cluster and finalize it first",
+                              feature_version(FEATURE_DEADLINES));
 }
 
 static bool has_lease(const struct range_export_row *row) {
     struct decoder in = decoder_make(row->value);
     return row->kind == RANGE_EXPORT_TRACKED && mvcc_meta_decode(&in).lease != 0;
+}
+
+/* Counts the row in the report. */
+static bool leave_out(struct backup_prefix *prefix, const struct range_export_row *row) {
+    struct backup_restoring *state = prefix->state;
+    const bool has_expired = is_overdue(prefix, row);
+    const bool is_leased = has_lease(row);
+    state->report.expired_keys += has_expired;
+    state->report.leased_keys += is_leased;
+    return has_expired || (is_leased && !state->config.makes_permanent);
 }
 
 static void take_row(struct backup_prefix *prefix, struct range_export_row row) {
@@ -124,8 +157,7 @@ static void take_row(struct backup_prefix *prefix, struct range_export_row row) 
         return;
     }
     if (ledger_of_key(row.key, &(struct slice){0})) return;
-    state->report.leased_keys += has_lease(&row);
-    if (has_lease(&row) && state->config.existing == BACKUP_EXISTING_KEEP && !state->fills_own) {
+    if (leave_out(prefix, &row)) {
         state->report.expected_bytes -= row.key.len + row.value.len;
         return;
     }

@@ -1,5 +1,6 @@
 /* Writes the keys of one prefix into a live cluster. They get new versions, because old ones would
- * slip under running backups and feeds. Request records are left out.
+ * slip under running backups and feeds. Request records are left out, and so are keys that are
+ * overdue or attached to a lease. Any other key keeps its deadline.
  *
  * Clients see every write at once. So a rehearsal first reads all rows, and finds a damaged piece
  * or a key that is too long while nothing has changed. */

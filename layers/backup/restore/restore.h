@@ -52,6 +52,8 @@ struct backup_restore_config {
     struct slice prefix, into;
     bool is_of_tuple; /* the prefix is one of tuples (base/prefix.h) */
     enum backup_existing existing;
+    bool makes_permanent; /* keys that are attached to a lease are written without, not left out */
+    uint64_t wall_ms;     /* no key is left out as overdue before this time of day; 0: not known */
     /* An unfinished restore into `into` is continued at its moment (unfinished.h), unless `at`
      * names another, in other words than the first run's. */
     struct slice at_text;
@@ -83,7 +85,8 @@ struct backup_restore_report {
     uint64_t ranges_passed, range_count;      /* in the first walk, whoever fills them */
     uint64_t kept_bytes;        /* those of `row_bytes` that an earlier run had imported */
     uint64_t existing_keys;     /* left as they are, and not among `keys` */
-    uint64_t leased_keys;       /* of a prefix: made permanent, or with KEEP left out */
+    uint64_t leased_keys;       /* of a prefix: left out, or made permanent */
+    uint64_t expired_keys;      /* of a prefix: left out, since their deadlines have passed */
     uint64_t rewritten_entries; /* of a prefix: they arrive marked so (ledger/rows/copy.h) */
     const struct backup_verify *checked; /* the pieces that were read ahead, and their damage */
     const char *trouble;                 /* why a request is being repeated, or NULL */

@@ -173,6 +173,7 @@ static void on_record_read(struct call *call, const struct router_reply *reply) 
     ASSERT_CMP(reply->row_count, ==, 1);
     buf_assign(&state->record.value, reply->rows[0].value);
     state->record.age_ts = reply->as_of - min_u64(reply->rows[0].version, reply->as_of);
+    state->cluster_ts = reply->as_of;
     call_free(call);
 }
 
@@ -278,7 +279,9 @@ static void answered(void *ctx, const struct router_reply *reply) {
  * ended, and which does not know the new key. */
 static void add_ops(struct txn_command *command, const struct range_export_row *row,
                     bool overwrites) {
-    struct txn_op op = {.kind = overwrites ? TXN_OP_PUT : TXN_OP_INSERT, .key = row->key};
+    struct txn_op op = {.kind = overwrites ? TXN_OP_PUT : TXN_OP_INSERT,
+                        .key = row->key,
+                        .deadline_ms = range_export_row_deadline_ms(row)};
     if (row->kind == RANGE_EXPORT_TRACKED) {
         if (!overwrites) command->ops[command->op_count++] = op; /* refuses a key that exists */
         op.kind = TXN_OP_PUT;

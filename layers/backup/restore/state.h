@@ -21,7 +21,6 @@ struct backup_restoring {
     uint64_t shunned_node, shunned_until_us; /* no table is staged there for a while */
     struct slice ledger_part; /* `into` as it was given, if it has been widened to its ledger */
     uint64_t unfinished_ts;   /* the moment of an earlier restore that has left a ledger paused */
-    bool fills_own;           /* KEEP stands for REFUSE, since the keys are an earlier run's */
     struct {
         struct buf key;   /* empty: the cluster has no records (unfinished.h) */
         struct buf value; /* as last read or written; empty: there is none */

@@ -83,9 +83,8 @@ static void continue_run(struct backup_unfinished *unfinished, const struct reco
         unfinished->existing = (enum backup_existing)record->existing;
     unfinished->at_checksum = record->at_checksum;
     /* The destination was empty when the first run began. */
-    state->fills_own =
-        config->existing == BACKUP_EXISTING_REFUSE && record->existing == BACKUP_EXISTING_REFUSE;
-    if (state->fills_own) config->existing = BACKUP_EXISTING_KEEP;
+    if (config->existing == BACKUP_EXISTING_REFUSE && record->existing == BACKUP_EXISTING_REFUSE)
+        config->existing = BACKUP_EXISTING_KEEP;
 }
 
 static void judge(struct backup_unfinished *unfinished) {

@@ -111,17 +111,6 @@ class DeletedPrefix(unittest.TestCase):
         self.client("hold", "release", hold)
         self.assertEqual(self.client("get", "inv/a")[0].strip(), "100")
 
-    def test_a_key_with_a_lease_is_left_out_or_reported(self):
-        self.put("app/plain", "v")
-        self.client("put", "app/lock", "v", "--ttl", "10m")
-        self.back_up("app")
-        self.client("delete-span", "--prefix", "app/")
-        for mode, keys, word in ("--missing-only", 1, "left out"), ("--overwrite", 2, "permanent"):
-            self.client("get", "app/lock", code=1)
-            result = self.restore("app", mode)
-            self.assertEqual((int(result["keys"]), int(result["leased_keys"])), (keys, 1))
-            self.assertIn(word, self.warnings)
-
     def test_a_damaged_manifest_spares_the_moment_that_verify_names(self):
         values = {}
         for run in range(5):

@@ -20,7 +20,7 @@ class InterruptedPrefix(unittest.TestCase):
     def setUp(self) -> None:
         self.c = self.enterContext(cluster.Cluster(nodes=1, ranges=2, split_keys="z"))
         self.backup = Backup(self.c.path("backup"))
-        self.client("put", "in/leased", "old", "--ttl", "1h")
+        self.client("put", "in/expiring", "old", "--ttl", "1h")
         self.back_up("old")
 
     def client(self, *words: Any) -> str:

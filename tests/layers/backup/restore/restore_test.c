@@ -451,6 +451,54 @@ Test(backup_restore, missing_keys_yield_to_a_write_at_any_step) {
     }
 }
 
+/* ---- deadlines in a prefix ---- */
+
+#define NOW_MS UINT64_C(1800000000000)
+
+/* The keys h0, h1 and h2 expire long before the cluster's time, just before it, and after it. */
+static void back_up_deadlines(uint32_t cluster_version) {
+    static const uint64_t deadlines_ms[] = {NOW_MS - 60000, NOW_MS - 5000, NOW_MS + 60000};
+    const struct backup_coverage coverage = {.until_ts = 2};
+    struct backup_piece_writer *rows = backup_piece_writer_new(writer);
+    for (unsigned i = 0; i < SOLO_COUNT(deadlines_ms); i++) {
+        const char key[] = {'h', (char)('0' + i)};
+        struct buf value = {0};
+        encode_varint(&value, deadlines_ms[i]);
+        buf_append_byte(&value, 'v');
+        backup_piece_writer_add(rows, &(struct range_export_row){.kind = RANGE_EXPORT_EXPIRING,
+                                                                 .key = slice_make(key, sizeof key),
+                                                                 .ts = 1,
+                                                                 .value = solo_keep(&value)});
+    }
+    MUST(backup_piece_writer_store, rows, &coverage);
+    cr_assert_eq(list_piece(writer, *backup_piece_writer_piece(rows)), STATUS_OK);
+    backup_piece_writer_free(rows);
+    solo.next_ts = NOW_MS << MVCC_TS_COUNTER_BITS;
+    site.config.prefix = SLICE_LITERAL("h");
+    router_set_cluster_version(site.config.router, cluster_version);
+}
+
+Test(backup_restore, a_prefix_leaves_out_only_the_keys_that_are_surely_overdue) {
+    back_up_deadlines(CLUSTER_VERSION_NEWEST);
+    expect_run(STATUS_OK, "");
+    cr_assert(site.report.keys == 2 && site.report.expired_keys == 1);
+    cr_assert_eq(site.report.row_bytes, site.report.expected_bytes);
+    cr_assert_str_eq(solo_value("h2"), "v");
+}
+
+Test(backup_restore, a_prefix_loses_no_key_to_timestamps_that_are_far_ahead) {
+    back_up_deadlines(CLUSTER_VERSION_NEWEST);
+    site.config.wall_ms = NOW_MS - 90000;
+    expect_run(STATUS_OK, "");
+    cr_assert(site.report.keys == 3 && site.report.expired_keys == 0);
+}
+
+Test(backup_restore, a_prefix_with_deadlines_leaves_an_older_cluster_unchanged) {
+    back_up_deadlines(feature_version(FEATURE_DEADLINES) - 1);
+    expect_run(STATUS_UNSUPPORTED, "keys with a ttl");
+    cr_assert_not(site.report.begun);
+}
+
 /* ---- an unfinished prefix ---- */
 
 #define AGE SLICE_LITERAL("-10m")
