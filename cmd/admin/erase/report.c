@@ -34,8 +34,8 @@ static const struct place counted[RANGE_ERASER_COUNTS] = {
          "The prefix occurs in holds, leases or records of idempotency keys. "
          "Find its holds in `flotilla hold list`, and end each with `flotilla hold release`; if a "
          "counter is gone, put 0 there first and delete it afterwards. `flotilla lease revoke` "
-         "ends a lease, but the name of a key with a ttl stays until that has passed. Records go "
-         "after the request window. Then erase again."},
+         "ends a lease. The name of a key that got a ttl before cluster version 11 stays until "
+         "the ttl has passed. Records go after the request window. Then erase again."},
     [STORAGE_ERASE_LATER] = {"later_writes",
                              "Keys under the prefix were written or deleted after "
                              "the erasure's version. Erase again, without --as-of."},
