@@ -232,6 +232,7 @@ static void keep_row(struct etcd_job *job, const struct range_row *row) {
     kept->mod_revision = etcd_revision_from_ts(row->version);
     kept->version = (int64_t)row->meta.count;
     kept->lease = row->meta.lease;
+    read->expires = row->meta.deadline_ms > 0;
 }
 
 /* The page ends before these rows. They, and the rest of the interval, are only counted. */

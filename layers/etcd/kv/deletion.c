@@ -8,19 +8,16 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "layers/etcd/event_size.h"
 #include "layers/etcd/kv/job.h"
 #include "router/limits.h"
 #include "storage/mvcc.h"
 
-/* What an event takes beyond its keys and its previous value, in a watcher or in a message. */
-#define EVENT_BYTES 160U
 /* An interval with so young a key is likely to be written again before the deletion commits. */
 #define BUSY_MS 250U
 #define TOO_MANY_EVENTS \
     "the events of this deletion, with their previous values, exceed the 64 MiB of one revision; "
 
-_Static_assert(sizeof(struct range_event) <= EVENT_BYTES,
-               "a watcher gathers such a revision whole");
 /* A key is paid for twice, by the guard and by its deletion. */
 _Static_assert(2 * (ETCD_PART_WEIGHT + 2 * TXN_TRACKED_VALUE_BYTES_MAX / TXN_STEP_BYTES) <
                    TXN_COMMAND_STEPS_MAX,
@@ -44,7 +41,7 @@ bool etcd_deletion_admit(struct etcd_job *job, const struct range_row *row) {
     if (deletion->excess.len > 0) return false;
     size_t bytes_max = job->call.limits.event_bytes_max;
     if (bytes_max == 0) bytes_max = ROUTER_WATCH_TRANSACTION_BYTES_MAX;
-    deletion->event_bytes += EVENT_BYTES + 2 * row->key.len + row->value.len;
+    deletion->event_bytes += ETCD_DELETION_EVENT_BYTES + 2 * row->key.len + row->value.len;
     if (deletion->event_bytes <= bytes_max || deletion->count == 0) return true;
     deletion->excess = arena_copy(&job->attempt.arena, row->key);
     return false;

@@ -26,6 +26,7 @@ struct etcd_read {
     bool begun;
     bool packs;            /* its rows go into the answer as they come, and not into `rows` */
     struct slice last_key; /* of the last row that has come and was kept */
+    bool expires;          /* that row has a deadline, which etcd's rows cannot tell */
     Etcdserverpb__KeyValue **rows;
     size_t row_count, row_cap;
     int64_t count;

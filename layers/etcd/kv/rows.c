@@ -168,8 +168,9 @@ static void lay_put_over(struct etcd_job *job, struct etcd_read *read, const str
     if (!row) {
         row = etcd_read_add(read, &job->attempt.arena);
         row->key = etcd_bytes(put->key);
-        row->create_revision = job->header.revision;
     }
+    if (!put->tracked) row->version = 0;
+    if (row->version == 0) row->create_revision = job->header.revision;
     row->value = etcd_bytes(put->value);
     row->mod_revision = job->header.revision;
     row->version++;

@@ -95,9 +95,12 @@ static const char *add_put(struct txn_command *command, struct etcd_step *step) 
     const Etcdserverpb__PutRequest *put = step->put;
     if ((put->ignore_value || put->ignore_lease) && step->read.row_count == 0)
         return "etcdserver: key not found";
+    /* A deadline is kept as a lease would be. A tracked row has no place for one. */
+    const bool keeps_deadline = put->ignore_lease && step->read.expires;
     step->op = (struct txn_op){
         .kind = TXN_OP_PUT,
-        .tracked = true,
+        .tracked = !keeps_deadline,
+        .keeps_ttl = keeps_deadline,
         .key = step->read.span.key,
         .value = etcd_slice(put->ignore_value ? step->read.rows[0]->value : put->value),
         .lease = put->ignore_lease ? step->read.rows[0]->lease : put->lease};

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "layers/etcd/event_size.h"
 #include "layers/etcd/revision.h"
 #include "router/limits.h"
 
@@ -10,8 +11,6 @@
 #define PIECE_BYTES 2048U
 #define BOUND_COPIES 4U
 #define ROOM_BYTES_MIN 2048U
-/* What an event takes in etcd's form beyond range_event_bytes and the second copy of its key. */
-#define EVENT_EXTRA_BYTES 64U
 
 static int64_t revision_of(const struct range_event *event) {
     return etcd_revision_from_ts(event->version);
@@ -20,7 +19,8 @@ static int64_t revision_of(const struct range_event *event) {
 static size_t bytes_of(const struct range_event *events, uint32_t count) {
     size_t bytes = 0;
     for (uint32_t i = 0; i < count; i++)
-        bytes += range_event_bytes(&events[i]) + events[i].key.len + EVENT_EXTRA_BYTES;
+        bytes += ETCD_WATCHER_EVENT_BYTES + 2 * events[i].key.len + events[i].value.len +
+                 events[i].previous_value.len;
     return bytes;
 }
 
