@@ -191,6 +191,8 @@ static void on_value(struct console_reading *reading, const void *response) {
         json_add_null(reading->json, "value");
     json_add_known(reading->json, "value_bytes", row->found ? row->value.len : UINT64_MAX);
     json_add_known(reading->json, "version", row->found ? row->version : UINT64_MAX);
+    json_add_known(reading->json, "expires_at_ms",
+                   row->expires_at_ms > 0 ? row->expires_at_ms : UINT64_MAX);
     if (parameters->key.len > TXN_JOURNAL_COUNTER_BYTES_MAX) {
         const Flotilla__V1__StatementResponse none = FLOTILLA__V1__STATEMENT_RESPONSE__INIT;
         on_statement(reading, &none);

@@ -3,7 +3,7 @@
 import { get } from "./api.js";
 import data from "./data.js";
 import {
-  change, cursorPager, decimal, facts, keyText, time, trail, value,
+  change, cursorPager, decimal, facts, keyText, time, trail, utc, value,
 } from "./data_widgets.js";
 import { h } from "./dom.js";
 import { linkTo } from "./route.js";
@@ -15,7 +15,8 @@ import { badge, card, empty, PAGE, table } from "./widgets.js";
  * @typedef {{version: string, delta: string, sum: string, note: string, note_bytes: number,
  *   origin: string, gap: boolean, rewritten: boolean}} Entry
  * @typedef {{exists: boolean, value: string | null, value_bytes: number | null,
- *   version: string | null, entries: Entry[], gap: boolean, cursor: string | null}} Key
+ *   version: string | null, expires_at_ms: number | null, entries: Entry[], gap: boolean,
+ *   cursor: string | null}} Key
  */
 
 const LEDGER_ROW = /^@ledger:([\w.@-]+)\/(?:a:([^/]+)\/)?/;
@@ -73,6 +74,7 @@ export default {
         answer.exists && facts([
           ["Value", value(answer.value ?? "", answer.value_bytes ?? 0)],
           ["Written (UTC)", time(answer.version ?? 0)],
+          ["Expires (UTC)", answer.expires_at_ms && utc(answer.expires_at_ms)],
           ["Version", String(answer.version)],
           ["Bytes of the key", tupleText(key) && value(key)],
           ["Belongs to", owner(key)],

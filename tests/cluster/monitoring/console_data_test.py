@@ -53,6 +53,7 @@ class WithTls(unittest.TestCase):
             c.admin(*command.split())
         with flotilla.Client(c.router_address, certs_dir=c.certs("root"), timeout=120) as db:
             ledger_scene(db)
+            db.put("code/7", "ada", ttl=3600)
         leader = c.leading_member()
         cls.follower = next(member for member in c.members if member is not leader)
 
@@ -94,6 +95,12 @@ class WithTls(unittest.TestCase):
             self.assertEqual((answer["exists"], answer["value"], answer["entries"]), expected)
         self.assertEqual(self.api("key", key="stock/wide")["entries"][0]["delta"], str(HUGE))
         self.assertFalse(self.api("key", key="k" * 4096)["exists"])
+
+    def test_1_a_key_with_a_ttl_has_its_deadline(self) -> None:
+        answer = self.api("key", key="code/7")
+        written_ms = int(answer["version"]) >> 18
+        self.assertAlmostEqual(answer["expires_at_ms"], written_ms + 3600000, delta=60000)
+        self.assertIsNone(self.api("key", key="stock/cups")["expires_at_ms"])
 
     def test_1_an_account_has_its_balances_pending_transfers_and_entries(self) -> None:
         account = self.api("account", **ADA)
