@@ -382,7 +382,8 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     if (!reply->count_only && range_scan_ahead_serve(replica, client, reply, scan)) return true;
     struct range_count_key counted = {0};
     if (reply->count_only) counted = range_counted_key(replica, scan);
-    if (reply->present_us == 0 && range_counted_find(worker, &counted, scan, &filled)) {
+    const bool may_be_overdue = reply->present_us > 0 && replica->range_state.has_deadlines;
+    if (!may_be_overdue && range_counted_find(worker, &counted, scan, &filled)) {
         range_client_reply(worker, client, &filled);
         return true;
     }

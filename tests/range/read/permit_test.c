@@ -252,16 +252,15 @@ Test(range_permit, one_pass_over_all_data_evicts_no_row_in_use) {
 Test(range_permit, a_full_table_makes_room_for_other_rows_and_keeps_those_in_use) {
     start_with_table();
     solo_write(solo_put_many('c', 2000, solo_text('v', 200)));
+    unsigned kept = 0; /* of rows that came to a full table; room comes in waves */
     for (unsigned i = 0; i < 2000; i++) {
         learn(get_of(solo_key('c', i)));
+        kept += i >= 1000 && is_answered_at_once(get_of(solo_key('c', i)));
         solo_run_us(SOLO_TICK_US);
         expect_at_once("a", "old");
         cr_assert_leq(solo_replica(SOLO_LEFT)->reads->permit->table.bytes, ROOM_BYTES);
     }
-    unsigned kept = 0;
-    for (unsigned i = 1950; i < 2000; i++)
-        kept += is_answered_at_once(get_of(solo_key('c', i)));
-    cr_assert_geq(kept, 25);
+    cr_assert_geq(kept, 500, "%u", kept);
 }
 
 Test(range_permit, a_table_that_nobody_reads_gives_its_memory_back) {
