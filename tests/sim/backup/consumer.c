@@ -195,7 +195,8 @@ static void judge_event(const struct consumer *consumer, struct survey *survey,
     const struct model_version *before = model_at(survey->model, event->key, event->version - 1);
     survey->rule = "a feed delivers only changes to its keys";
     survey_add(survey, &(struct model_version){event->key, event->value, event->version,
-                                               .deleted = event->deleted});
+                                               .deleted = event->deleted,
+                                               .deadline_ms = event->deadline_ms});
     bool has_previous = consumer->config.definition.previous && event->version > consumer->start_ts;
     if (!is_owed(consumer, model_at(survey->model, event->key, event->version)) ||
         (has_previous && !slice_equal(event->previous_value, before ? before->value : SLICE_EMPTY)))

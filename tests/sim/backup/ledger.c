@@ -16,6 +16,8 @@
 #define UNDECIDED_MAX 12u
 #define VALUE_BYTES_MAX 200u
 #define ACCOUNT_LIMIT 60
+/* No key expires within a run, since no client would be told the version of its deletion. */
+#define TTL_MS (UINT64_C(30) * 24 * 3600 * 1000)
 
 enum kind { TRANSFER, ESCROW, RESERVE, AMEND, CANCEL, ATTEMPT, LOOK, KIND_COUNT };
 
@@ -46,10 +48,16 @@ static struct slice some_row(struct ledger *ledger) {
     return ledger->rows[prng_between(prng, oldest, ledger->row_count - 1)];
 }
 
+static void give_deadline(const struct ledger *ledger, struct txn_op *op) {
+    if (ledger->count % 4 == 0) op->ttl_ms = TTL_MS;
+    if (ledger->count % 4 == 1) op->deadline_ms = TXN_DEADLINE_MS_MAX - ledger->count;
+}
+
 static void add_write(struct ledger_request *request, enum txn_op_kind kind, struct slice key) {
     struct sim *sim = request->ledger->sim;
     struct txn_op *op = &request->ops[request->command.op_count++];
     *op = (struct txn_op){.kind = kind, .key = key};
+    if (kind != TXN_OP_DELETE && request->ledger->deadlines) give_deadline(request->ledger, op);
     if (kind == TXN_OP_DELETE || sim_chance(sim, 100)) return;
     size_t len = prng_between(&sim->prng, 1, sim_chance(sim, 100) ? VALUE_BYTES_MAX : 8);
     uint8_t *value = arena_alloc(&request->ledger->arena, len);
@@ -232,8 +240,9 @@ static void act(struct sim *sim, struct sim_timer *timer) {
 void ledger_start(struct ledger *ledger, struct sim *sim) {
     ledger->sim = sim;
     const enum sim_programs_kind kind = sim->config.programs;
-    ledger->journals =
-        (kind == SIM_PROGRAMS_BACKUP || kind == SIM_PROGRAMS_STANDBY) && sim->options.seed % 4 == 2;
+    const bool is_copied = kind == SIM_PROGRAMS_BACKUP || kind == SIM_PROGRAMS_STANDBY;
+    ledger->journals = is_copied && sim->options.seed % 4 == 2;
+    ledger->deadlines = is_copied && sim->options.seed % 2 == 1;
     ledger->timer.fire = act;
     sim_timer_start(sim, &ledger->timer, sim->now_us);
 }

@@ -43,6 +43,7 @@ struct ledger {
     uint32_t burst_left;
     uint64_t burst_seed; /* not 0: the requests of this burst are alike, so that they form groups */
     bool journals;       /* the adds to half of the accounts leave entries */
+    bool deadlines;      /* half of the puts and inserts have one, far ahead */
     bool repeating;
     uint32_t repeated; /* requests that were sent to the restored cluster */
 };

@@ -4,9 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "storage/mvcc.h"
 #include "txn/journal/entry.h"
 
 #define NUMBER_BYTES 24u
+#define TTL_SLACK_MS (UINT64_C(24) * 3600 * 1000)
 
 struct commit {
     const struct txn_command *command;
@@ -89,7 +91,12 @@ static bool run(struct model *model, const struct commit *commit) {
         struct model_version version = {.key = op->key,
                                         .value = op->value,
                                         .ts = commit->answer->commit_ts,
-                                        .deleted = op->kind == TXN_OP_DELETE};
+                                        .deleted = op->kind == TXN_OP_DELETE,
+                                        .deadline_ms = op->deadline_ms};
+        if (op->ttl_ms > 0) {
+            version.deadline_ms = (version.ts >> MVCC_TS_COUNTER_BITS) + op->ttl_ms;
+            version.slack_ms = TTL_SLACK_MS;
+        }
         if (op->kind == TXN_OP_CLEAR) {
             clear(model, op, version.ts);
             continue;

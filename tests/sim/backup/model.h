@@ -10,6 +10,8 @@ struct model_version {
     uint64_t ts;
     uint64_t next_ts; /* of the key's next version; UINT64_MAX: there is none */
     bool deleted;
+    uint64_t deadline_ms; /* 0: none */
+    uint64_t slack_ms;    /* of that: a ttl counts from the time of day, which `ts` only nears */
 };
 
 struct model {

@@ -6,6 +6,7 @@
 #include "tests/sim/rules/rules.h"
 
 #define RULE_RECORD_DATE "a backup has a request's record exactly when it has its effects"
+#define RULE_DEADLINE "a copy of a key has its deadline"
 
 static _Noreturn void fail(const struct survey *survey, const struct model_version *version,
                            const char *what) {
@@ -14,9 +15,20 @@ static _Noreturn void fail(const struct survey *survey, const struct model_versi
                (int)version->key.len, (const char *)version->key.data, what);
 }
 
+static void check_deadline(const struct survey *survey, const struct model_version *row,
+                           const struct model_version *version) {
+    if (row->deadline_ms + version->slack_ms < version->deadline_ms ||
+        row->deadline_ms > version->deadline_ms + version->slack_ms)
+        sim_broken(survey->ledger->sim, RULE_DEADLINE,
+                   "%.*s at %" PRIu64 " has %" PRIu64 " for %" PRIu64 " (%s)", (int)row->key.len,
+                   (const char *)row->key.data, row->ts, row->deadline_ms, version->deadline_ms,
+                   survey->rule);
+}
+
 void survey_add(struct survey *survey, const struct model_version *row) {
     const struct model_version *version = model_at(survey->model, row->key, row->ts);
     if (!version || version->ts != row->ts) fail(survey, row, "was never written");
+    check_deadline(survey, row, version);
     if (version->deleted != row->deleted || !slice_equal(version->value, row->value))
         fail(survey, row, "has another value");
     if (row->ts > survey->at_ts) fail(survey, row, "is too new");
@@ -40,12 +52,16 @@ static void add_record(struct survey *survey, const struct range_export_row *row
 }
 
 void survey_add_exported(struct survey *survey, const struct range_export_row *row) {
-    const struct model_version version = {row->key, row->value, row->ts,
-                                          .deleted = row->kind == RANGE_EXPORT_DELETION};
-    if (row->kind == RANGE_EXPORT_RECORD)
+    if (row->kind == RANGE_EXPORT_RECORD) {
         add_record(survey, row);
-    else
-        survey_add(survey, &version);
+        return;
+    }
+    struct model_version version = {row->key, .ts = row->ts,
+                                    .deleted = row->kind == RANGE_EXPORT_DELETION,
+                                    .deadline_ms = range_export_row_deadline_ms(row)};
+    if (!version.deleted && !range_export_row_user_value(row, &version.value))
+        fail(survey, &version, "cannot be read");
+    survey_add(survey, &version);
 }
 
 void survey_require_record(const struct survey *survey, const struct ledger_request *request,
@@ -73,7 +89,8 @@ static bool on_newest(void *ctx, struct slice key, const struct mvcc_version *ne
     const struct model_version row = {.key = key,
                                       .value = newest->value,
                                       .ts = newest->commit_ts,
-                                      .deleted = newest->kind == MVCC_DELETE};
+                                      .deleted = newest->kind == MVCC_DELETE,
+                                      .deadline_ms = newest->meta.deadline_ms};
     survey_add(survey, &row);
     return true;
 }

@@ -25,7 +25,7 @@ struct read {
 
 static uint64_t checksum_of(const struct read *read, const struct model_version *row) {
     if (read->request.count_only) return 1;
-    return checksum64_seeded(row->value, checksum64(row->key) + row->ts);
+    return checksum64_seeded(row->value, checksum64(row->key) + row->ts) + (row->deadline_ms > 0);
 }
 
 /* ---- answers ---- */
@@ -38,7 +38,8 @@ static void keep_rows(struct read *read, const struct router_reply *reply) {
         const struct range_row *row = &reply->rows[i];
         if (row->version > 0)
             read->sum +=
-                checksum_of(read, &(struct model_version){row->key, row->value, row->version});
+                checksum_of(read, &(struct model_version){row->key, row->value, row->version,
+                                                          .deadline_ms = row->meta.deadline_ms});
     }
     if (reply->more)
         *(request->reverse ? &request->start : &request->end) =
