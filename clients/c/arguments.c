@@ -19,7 +19,8 @@ ENDS_WITH(struct flotilla_watch_options, unordered);
 ENDS_WITH(struct flotilla_span_options, may_damage_ledgers);
 ENDS_WITH(struct flotilla_txn_options, scope);
 ENDS_WITH(struct flotilla_txn_scan_options, keys_only);
-ENDS_WITH(struct flotilla_add_options, give_back_if_exists);
+ENDS_WITH(struct flotilla_add_options, expiry);
+ENDS_WITH(struct flotilla_bulk_options, expiries);
 ENDS_WITH(struct flotilla_statement_options, cursor);
 ENDS_WITH(struct flotilla_hold_options, give_back_ignores_bounds);
 ENDS_WITH(struct flotilla_account_options, forced);
@@ -103,6 +104,7 @@ const char *library_add_op_with(struct flotilla_bytes key, const char *delta,
                           .journal = own.journal || own.note.len > 0,
                           .key = library_slice(key),
                           .value = library_slice(own.note)};
+    *op = library_op_with_expiry(*op, own.expiry);
     op->minimum = txn_add_least(op);
     op->maximum = txn_add_most(op);
     if (!problem) problem = parse_amount(delta, &op->delta);
@@ -127,4 +129,12 @@ struct txn_op library_op_with_ttl(enum txn_op_kind kind, struct flotilla_bytes k
                            .key = library_slice(key),
                            .value = library_slice(value),
                            .ttl_ms = ttl_ms > 0 ? ttl_ms : 1};
+}
+
+struct txn_op library_op_with_expiry(struct txn_op op, const struct flotilla_expiry *expiry) {
+    if (!expiry) return op;
+    op.ttl_ms = expiry->ttl_ms;
+    op.deadline_ms = expiry->expires_at_ms;
+    op.keeps_ttl = expiry->keep_ttl;
+    return op;
 }

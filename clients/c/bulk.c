@@ -16,7 +16,9 @@ struct batch {
 struct bulk {
     struct flotilla *db;
     uint64_t timeout_us;
-    enum flotilla_code code; /* of the failure that is reported */
+    const struct flotilla_expiry *expiry, *expiries; /* as in the options */
+    bool has_expiry;                                 /* a row of the piece has, so it is no load */
+    enum flotilla_code code;                         /* of the failure that is reported */
     struct library_piece piece;
     struct batch batches[WRITES_AT_ONCE];
 };
@@ -30,14 +32,16 @@ static void on_written(void *ctx, const struct router_reply *reply) {
         bulk->code = library_report_write(bulk->db, &batch->command, reply);
 }
 
-static struct txn_op put_of(const struct library_piece_row *row) {
-    return (struct txn_op){.kind = TXN_OP_PUT, .key = row->key, .value = row->value};
+static struct txn_op put_of(const struct bulk *bulk, const struct library_piece_row *row) {
+    const struct txn_op put = {.kind = TXN_OP_PUT, .key = row->key, .value = row->value};
+    return library_op_with_expiry(put,
+                                  bulk->expiries ? &bulk->expiries[row->number] : bulk->expiry);
 }
 
 static struct library_write prepare(struct bulk *bulk, struct batch *batch,
                                     const struct library_piece_batch *cut) {
     for (uint32_t i = 0; i < cut->count; i++)
-        batch->ops[i] = put_of(&cut->rows[i]);
+        batch->ops[i] = put_of(bulk, &cut->rows[i]);
     batch->bulk = bulk;
     batch->id = library_request_id_new();
     batch->command = (struct txn_command){
@@ -58,7 +62,7 @@ static void cut_piece(struct bulk *bulk) {
     library_bounds_learn(&bounds, &bulk->db->questions, least, greatest, bulk->timeout_us);
     const bool is_load =
         (piece->count > LIBRARY_SMALL_BATCH.rows || piece->bytes > LIBRARY_SMALL_BATCH.bytes) &&
-        !bounds.has_failed &&
+        !bounds.has_failed && !bulk->has_expiry &&
         library_span_is_empty(bulk->db->client, least, greatest, bulk->timeout_us);
     library_piece_cut(piece, &bounds, is_load ? LIBRARY_LOAD : LIBRARY_SMALL_BATCH);
     library_bounds_done(&bounds);
@@ -76,11 +80,11 @@ static void write_piece(struct bulk *bulk) {
         library_write_all(bulk->db->client, writes, count);
     }
     library_piece_done(piece);
+    bulk->has_expiry = false;
 }
 
 /* Reports the row unless it is valid. */
-static bool check_row(struct flotilla *db, const struct library_piece_row *row) {
-    struct txn_op put = put_of(row);
+static bool check_put(struct flotilla *db, struct txn_op put) {
     const struct txn_command command = {
         .request_id = SLICE_LITERAL("any"), .op_count = 1, .ops = &put};
     return library_check_command(db, &command);
@@ -94,8 +98,10 @@ static size_t write_rows(struct bulk *bulk, const struct flotilla_pair *rows, si
         for (; next < count && !library_piece_is_full(&bulk->piece); next++) {
             const struct library_piece_row row = {library_slice(rows[next].key),
                                                   library_slice(rows[next].value), next};
-            is_valid = check_row(bulk->db, &row);
+            const struct txn_op put = put_of(bulk, &row);
+            is_valid = check_put(bulk->db, put);
             if (!is_valid) break;
+            bulk->has_expiry |= txn_op_has_ttl(&put);
             library_piece_add(&bulk->piece, &row);
         }
         write_piece(bulk);
@@ -113,9 +119,13 @@ enum flotilla_code flotilla_put_bulk(struct flotilla *db, const struct flotilla_
     if (ret_written) *ret_written = 0;
     const char *problem = library_copy_sized(&own, sizeof(own), options);
     if (!problem && !rows && count > 0) problem = "the rows are NULL, but their count is not 0";
+    if (!problem && own.expiry && own.expiries)
+        problem = "give either the option `expiry` or `expiries`";
     if (problem) return library_report_invalid(db, problem);
     struct bulk *bulk = MEMORY_NEW(struct bulk);
     bulk->db = db;
+    bulk->expiry = own.expiry;
+    bulk->expiries = own.expiries;
     bulk->timeout_us = library_timeout_us(own.timeout_ms);
     const size_t written = write_rows(bulk, rows, count);
     const enum flotilla_code code = bulk->code;

@@ -163,6 +163,32 @@ void flotilla_command_min(struct flotilla_command *command, struct flotilla_byte
     add_op(command, key, (struct txn_op){.kind = TXN_OP_MIN, .number = number});
 }
 
+void flotilla_command_put_with_expiry(struct flotilla_command *command, struct flotilla_bytes key,
+                                      struct flotilla_bytes value,
+                                      const struct flotilla_expiry *expiry) {
+    const struct txn_op op = {.kind = TXN_OP_PUT, .value = library_slice(value)};
+    add_op(command, key, library_op_with_expiry(op, expiry));
+}
+
+void flotilla_command_insert_with_expiry(struct flotilla_command *command,
+                                         struct flotilla_bytes key, struct flotilla_bytes value,
+                                         const struct flotilla_expiry *expiry) {
+    const struct txn_op op = {.kind = TXN_OP_INSERT, .value = library_slice(value)};
+    add_op(command, key, library_op_with_expiry(op, expiry));
+}
+
+void flotilla_command_max_with_expiry(struct flotilla_command *command, struct flotilla_bytes key,
+                                      int64_t number, const struct flotilla_expiry *expiry) {
+    const struct txn_op op = {.kind = TXN_OP_MAX, .number = number};
+    add_op(command, key, library_op_with_expiry(op, expiry));
+}
+
+void flotilla_command_min_with_expiry(struct flotilla_command *command, struct flotilla_bytes key,
+                                      int64_t number, const struct flotilla_expiry *expiry) {
+    const struct txn_op op = {.kind = TXN_OP_MIN, .number = number};
+    add_op(command, key, library_op_with_expiry(op, expiry));
+}
+
 /* ---- holds ---- */
 
 static void end_hold(struct flotilla_command *command, struct router_hold_end end) {

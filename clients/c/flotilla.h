@@ -62,7 +62,12 @@ struct flotilla_row {
     struct flotilla_bytes key, value; /* a zero byte follows the value of a get */
     uint64_t version; /* of the write that set it. 0: none. UINT64_MAX: the transaction's own */
     bool found;
+    uint8_t private_expiry[7]; /* for the next function */
 };
+
+/* When the key expires, in Unix time; 0: it has no ttl, or the transaction has written it. Of any
+ * row that the library has filled in, or of a copy. */
+uint64_t flotilla_row_expires_at_ms(const struct flotilla_row *row);
 
 /* Borrows the rows of a scan in order. False: no more are wanted. */
 typedef bool flotilla_row_fn(void *ctx, const struct flotilla_row *row);
@@ -316,9 +321,25 @@ struct flotilla_write_options {
     uint64_t may_damage_ledgers;
 };
 
+/* When an operation's key is deleted, unless it is written again. With zeros, or NULL in its place,
+ * the key becomes permanent. Before cluster version 11, only a put or an insert can have one, and
+ * only `ttl_ms`. This struct never grows. */
+struct flotilla_expiry {
+    uint64_t ttl_ms; /* so long after the commit; at least 1,000 */
+    uint64_t
+        expires_at_ms; /* in its place: in Unix time. If that has passed, the key goes at once */
+    /* A key that has a value keeps its deadline or its lease, or stays permanent. So the two above
+     * apply only to a new key. */
+    bool keep_ttl;
+};
+
 enum flotilla_code flotilla_put(struct flotilla *db, struct flotilla_bytes key,
                                 struct flotilla_bytes value,
                                 const struct flotilla_write_options *options);
+enum flotilla_code flotilla_put_with_expiry(struct flotilla *db, struct flotilla_bytes key,
+                                            struct flotilla_bytes value,
+                                            const struct flotilla_expiry *expiry,
+                                            const struct flotilla_write_options *options);
 enum flotilla_code flotilla_delete(struct flotilla *db, struct flotilla_bytes key,
                                    const struct flotilla_write_options *options);
 /* Deletes all keys of the interval at one instant, and takes as long for any number of them. Its
@@ -369,6 +390,9 @@ struct flotilla_pair {
 struct flotilla_bulk_options {
     size_t size;
     uint32_t timeout_ms; /* of each batch; default: 10 s */
+    /* One of the two, or neither. A `ttl_ms` counts from the commit of the row's batch. */
+    const struct flotilla_expiry *expiry;   /* of all rows */
+    const struct flotilla_expiry *expiries; /* one for each row, at the same index */
 };
 
 /* Sets many keys, NOT atomically: it sorts up to 64 MiB of rows at a time, and writes several
@@ -440,6 +464,17 @@ void flotilla_command_max(struct flotilla_command *command, struct flotilla_byte
                           int64_t number);
 void flotilla_command_min(struct flotilla_command *command, struct flotilla_bytes key,
                           int64_t number);
+/* The same for a key that expires, or keeps its ttl. An add takes that in flotilla_add_options. */
+void flotilla_command_put_with_expiry(struct flotilla_command *command, struct flotilla_bytes key,
+                                      struct flotilla_bytes value,
+                                      const struct flotilla_expiry *expiry);
+void flotilla_command_insert_with_expiry(struct flotilla_command *command,
+                                         struct flotilla_bytes key, struct flotilla_bytes value,
+                                         const struct flotilla_expiry *expiry);
+void flotilla_command_max_with_expiry(struct flotilla_command *command, struct flotilla_bytes key,
+                                      int64_t number, const struct flotilla_expiry *expiry);
+void flotilla_command_min_with_expiry(struct flotilla_command *command, struct flotilla_bytes key,
+                                      int64_t number, const struct flotilla_expiry *expiry);
 
 /* ---- journals (docs/journals.md). Amounts are decimal text as the store writes it: "-17", without
  * blanks, "+" or leading zeros. ---- */
@@ -455,6 +490,9 @@ struct flotilla_add_options {
     /* If true, a hold drops this add's give-back if the key has been deleted, and ends all the
      * same. It has no effect outside a reservation. */
     uint64_t give_back_if_exists;
+    /* Of the counter. With `ttl_ms` and `keep_ttl` it counts within a window that its first add
+     * begins. Not with `journal`, nor in a hold. */
+    const struct flotilla_expiry *expiry;
 };
 
 /* As flotilla_command_add. If an argument is wrong, every call with the command is INVALID. */
@@ -1110,7 +1148,9 @@ struct flotilla_event {
     bool deleted;
     uint64_t previous_version; /* 0: the key had none */
     struct flotilla_bytes previous_value;
-    bool ends_transaction; /* of an ordered watch: no further event has this version */
+    bool ends_transaction;  /* of an ordered watch: no further event has this version */
+    bool expired;           /* it was deleted because its deadline had passed */
+    uint64_t expires_at_ms; /* that deadline, or the one of the new value; 0: none */
 };
 
 /* Borrows an event. False: the watch ends with OK. */
@@ -1237,6 +1277,20 @@ enum flotilla_code flotilla_txn_max(struct flotilla_txn *txn, struct flotilla_by
                                     int64_t number);
 enum flotilla_code flotilla_txn_min(struct flotilla_txn *txn, struct flotilla_bytes key,
                                     int64_t number);
+/* As flotilla_command_put_with_expiry and its like. */
+enum flotilla_code flotilla_txn_put_with_expiry(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                                struct flotilla_bytes value,
+                                                const struct flotilla_expiry *expiry);
+enum flotilla_code flotilla_txn_insert_with_expiry(struct flotilla_txn *txn,
+                                                   struct flotilla_bytes key,
+                                                   struct flotilla_bytes value,
+                                                   const struct flotilla_expiry *expiry);
+enum flotilla_code flotilla_txn_max_with_expiry(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                                int64_t number,
+                                                const struct flotilla_expiry *expiry);
+enum flotilla_code flotilla_txn_min_with_expiry(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                                int64_t number,
+                                                const struct flotilla_expiry *expiry);
 enum flotilla_code flotilla_txn_add_with(struct flotilla_txn *txn, struct flotilla_bytes key,
                                          const char *delta,
                                          const struct flotilla_add_options *options);

@@ -62,6 +62,8 @@ struct txn_op library_add_op(struct flotilla_bytes key, int64_t delta,
 /* A `ttl_ms` of 0 would keep the key, so it becomes one that the checks refuse. */
 struct txn_op library_op_with_ttl(enum txn_op_kind kind, struct flotilla_bytes key,
                                   struct flotilla_bytes value, uint64_t ttl_ms);
+/* `expiry` may be NULL. */
+struct txn_op library_op_with_expiry(struct txn_op op, const struct flotilla_expiry *expiry);
 /* These two fill in their last argument, which borrows. They return what is wrong, or NULL. */
 const char *library_add_op_with(struct flotilla_bytes key, const char *delta,
                                 const struct flotilla_add_options *options, struct txn_op *op);
@@ -87,6 +89,7 @@ struct flotilla_bytes library_copy_terminated(struct arena *arena, struct slice 
 const char *library_amount_text(struct arena *arena, txn_amount amount);
 
 /* ---- read.c ---- */
+void library_set_row_deadline(struct flotilla_row *row, uint64_t deadline_ms);
 /* Hands the rows of a page to a program. False: it wants no more. */
 bool library_deliver_rows(const struct router_reply *page, flotilla_row_fn *each, void *ctx);
 

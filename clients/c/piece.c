@@ -18,7 +18,8 @@ void library_piece_add(struct library_piece *piece, const struct library_piece_r
     piece->rows[piece->count++] =
         (struct library_piece_row){.key = arena_copy(&piece->arena, row->key),
                                    .value = arena_copy(&piece->arena, row->value),
-                                   .number = row->number};
+                                   .number = row->number,
+                                   .deadline_ms = row->deadline_ms};
     piece->bytes += row->key.len + row->value.len + ROW_OVERHEAD_BYTES;
 }
 

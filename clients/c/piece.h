@@ -27,8 +27,9 @@ struct library_batch_size {
 
 struct library_piece_row {
     struct slice key, value;
-    uint64_t number; /* its place in the input; of two rows with one key, the greater wins */
-    uint64_t head;   /* private */
+    uint64_t number;      /* its place in the input; of two rows with one key, the greater wins */
+    uint64_t deadline_ms; /* 0: none */
+    uint64_t head;        /* private */
 };
 
 struct library_piece_batch {

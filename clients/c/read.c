@@ -24,6 +24,26 @@ static struct router_request request_of(enum router_op op,
                                    .max_age_ms = options->max_age_ms};
 }
 
+/* ---- a row's deadline ---- */
+
+/* Programs allocate rows, so the struct cannot grow. The deadline lies in what is padding to the
+ * programs of 0.7.0, with its lowest byte first. */
+_Static_assert(sizeof(struct flotilla_row) ==
+                   offsetof(struct flotilla_row, found) + sizeof(uint64_t),
+               "a row has the size that it had without a deadline");
+
+void library_set_row_deadline(struct flotilla_row *row, uint64_t deadline_ms) {
+    for (size_t i = 0; i < sizeof(row->private_expiry); i++)
+        row->private_expiry[i] = (uint8_t)(deadline_ms >> (8 * i));
+}
+
+uint64_t flotilla_row_expires_at_ms(const struct flotilla_row *row) {
+    uint64_t deadline_ms = 0;
+    for (size_t i = 0; i < sizeof(row->private_expiry); i++)
+        deadline_ms |= (uint64_t)row->private_expiry[i] << (8 * i);
+    return deadline_ms;
+}
+
 /* ---- get ---- */
 
 struct get {
@@ -43,6 +63,7 @@ static void on_value(void *ctx, const struct router_reply *reply) {
                                       .value = library_copy_terminated(arena, row.value),
                                       .version = row.version,
                                       .found = row.version > 0};
+    library_set_row_deadline(get->row, row.meta.deadline_ms);
 }
 
 enum flotilla_code flotilla_get(struct flotilla *db, struct flotilla_bytes key,
@@ -72,10 +93,11 @@ struct scan {
 
 bool library_deliver_rows(const struct router_reply *page, flotilla_row_fn *each, void *ctx) {
     for (uint32_t i = 0; i < page->row_count; i++) {
-        const struct flotilla_row row = {.key = library_bytes(page->rows[i].key),
-                                         .value = library_bytes(page->rows[i].value),
-                                         .version = page->rows[i].version,
-                                         .found = true};
+        struct flotilla_row row = {.key = library_bytes(page->rows[i].key),
+                                   .value = library_bytes(page->rows[i].value),
+                                   .version = page->rows[i].version,
+                                   .found = true};
+        library_set_row_deadline(&row, page->rows[i].meta.deadline_ms);
         if (!each(ctx, &row)) return false;
     }
     return true;

@@ -406,6 +406,7 @@ static void take_values(struct reading *reading, const struct router_reply *repl
     for (uint32_t i = 0; i < reply->row_count; i++, reading->rows++) {
         reading->rows->version = reply->rows[i].version;
         reading->rows->found = reply->rows[i].version > 0;
+        library_set_row_deadline(reading->rows, reply->rows[i].meta.deadline_ms);
         reading->rows->value = library_copy_terminated(&reading->arena, reply->rows[i].value);
     }
     reading->request.keys += reply->row_count;
@@ -622,6 +623,37 @@ enum flotilla_code flotilla_txn_min(struct flotilla_txn *txn, struct flotilla_by
                                     int64_t number) {
     return write_op(
         txn, (struct txn_op){.kind = TXN_OP_MIN, .key = library_slice(key), .number = number});
+}
+
+enum flotilla_code flotilla_txn_put_with_expiry(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                                struct flotilla_bytes value,
+                                                const struct flotilla_expiry *expiry) {
+    const struct txn_op op = {
+        .kind = TXN_OP_PUT, .key = library_slice(key), .value = library_slice(value)};
+    return write_op(txn, library_op_with_expiry(op, expiry));
+}
+
+enum flotilla_code flotilla_txn_insert_with_expiry(struct flotilla_txn *txn,
+                                                   struct flotilla_bytes key,
+                                                   struct flotilla_bytes value,
+                                                   const struct flotilla_expiry *expiry) {
+    const struct txn_op op = {
+        .kind = TXN_OP_INSERT, .key = library_slice(key), .value = library_slice(value)};
+    return write_op(txn, library_op_with_expiry(op, expiry));
+}
+
+enum flotilla_code flotilla_txn_max_with_expiry(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                                int64_t number,
+                                                const struct flotilla_expiry *expiry) {
+    const struct txn_op op = {.kind = TXN_OP_MAX, .key = library_slice(key), .number = number};
+    return write_op(txn, library_op_with_expiry(op, expiry));
+}
+
+enum flotilla_code flotilla_txn_min_with_expiry(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                                int64_t number,
+                                                const struct flotilla_expiry *expiry) {
+    const struct txn_op op = {.kind = TXN_OP_MIN, .key = library_slice(key), .number = number};
+    return write_op(txn, library_op_with_expiry(op, expiry));
 }
 
 /* The transaction can no longer commit, which it would do without that write. */

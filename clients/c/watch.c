@@ -36,7 +36,9 @@ static void on_event_in_order(void *ctx, const struct range_event *event, bool i
                                         .deleted = event->deleted,
                                         .previous_version = event->previous_version,
                                         .previous_value = library_bytes(event->previous_value),
-                                        .ends_transaction = is_last};
+                                        .ends_transaction = is_last,
+                                        .expired = event->deleted && event->deadline_ms > 0,
+                                        .expires_at_ms = event->deadline_ms};
     if (watch->over) return;
     if (is_last) watch->progress = event->version;
     if (!watch->each(watch->ctx, &told)) end(watch, FLOTILLA_OK, SLICE_EMPTY);

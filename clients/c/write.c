@@ -160,8 +160,16 @@ enum flotilla_code flotilla_write(struct flotilla *db, const struct flotilla_com
 enum flotilla_code flotilla_put(struct flotilla *db, struct flotilla_bytes key,
                                 struct flotilla_bytes value,
                                 const struct flotilla_write_options *options) {
-    struct txn_op op = {
+    return flotilla_put_with_expiry(db, key, value, NULL, options);
+}
+
+enum flotilla_code flotilla_put_with_expiry(struct flotilla *db, struct flotilla_bytes key,
+                                            struct flotilla_bytes value,
+                                            const struct flotilla_expiry *expiry,
+                                            const struct flotilla_write_options *options) {
+    const struct txn_op put = {
         .kind = TXN_OP_PUT, .key = library_slice(key), .value = library_slice(value)};
+    struct txn_op op = library_op_with_expiry(put, expiry);
     return decide(db, (struct txn_command){.op_count = 1, .ops = &op}, NULL, options);
 }
 

@@ -3,8 +3,8 @@ test('library_symbols', find_program('symbols.py'), args: [flotilla_so, flotilla
 
 # It needs a cluster: tests/cluster/clients/library_test.py runs it.
 if criterion_dep.found()
-  executable('calls', 'accounts.c', 'calls.c', 'idempotency.c', 'leases.c', 'ledger.c',
-    'transactions.c', include_directories: include_directories('../../..'),
+  executable('calls', 'accounts.c', 'calls.c', 'deadlines.c', 'idempotency.c', 'leases.c',
+    'ledger.c', 'transactions.c', include_directories: include_directories('../../..'),
     dependencies: [criterion_dep, flotilla_dep, threads_dep])
   test('tuple', executable('test_tuple', 'tuple_test.c',
     dependencies: [criterion_dep, flotilla_dep, base_dep]))
