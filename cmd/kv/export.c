@@ -12,6 +12,7 @@
 #include "clients/c/retry.h"
 #include "cmd/cli/progress.h"
 #include "cmd/commands.h"
+#include "cmd/kv/export_leases.h"
 #include "cmd/kv/span.h"
 #include "cmd/moment.h"
 #include "cmd/rows/export_file.h"
@@ -22,7 +23,7 @@ struct export_options {
     struct kv_options kv;
     struct span_options span;
     char *to;
-    bool resume, overwrite;
+    bool resume, overwrite, make_permanent;
 };
 
 static const struct config_option export_option_table[] = {
@@ -34,6 +35,11 @@ static const struct config_option export_option_table[] = {
      .flag_only = true},
     {"resume", CONFIG_BOOL, offsetof(struct export_options, resume), "false", "", 0, 0,
      "continue the file of --to where the same command was stopped, if it was"},
+    OPTION_OF(struct export_options, "make-permanent", CONFIG_BOOL, make_permanent, "false", "", 0,
+              0,
+              "export keys that are attached to a lease, locks too, as permanent keys instead of "
+              "leaving them out; other keys keep their deadlines",
+              .flag_only = true),
     SPAN_OPTIONS(struct export_options),
     KV_ENTRY(struct export_options, "at", CONFIG_TEXT, at, "now", "", 0, 0,
              "the moment to export: a version, a time (2026-12-26 14:05, local or with a zone), an "
@@ -49,7 +55,8 @@ static const struct config_table export_table = {
     .synopsis =
         "Exports the keys from START up to but not including END, or all keys, for `flotilla "
         "import`. Each line is a JSON object with key and value (key_hex and value_hex for binary "
-        "data). Entries of journals and rows of ledgers also have their version. The export is one "
+        "data). Entries of journals and rows of ledgers also have their version, and a key with a "
+        "ttl has expires_at_ms. Keys that are attached to a lease are left out. The export is one "
         "consistent snapshot and does not block writes. A header and a trailer enclose the rows, "
         "so import refuses a truncated or damaged copy. The file of --to appears only when it is "
         "complete, and then replaces an earlier export of that name. Progress goes to standard "
@@ -66,7 +73,8 @@ static const struct config_table export_table = {
 struct export_run {
     struct kv_session *session;
     struct span span;
-    bool may_overwrite;
+    bool may_overwrite, keeps_leased;
+    uint64_t leased; /* keys that this run has left out */
     struct progress progress;
     uint64_t as_of; /* the version of the cut; 0: no page has come */
     bool cut_off;   /* nobody takes the rows */
@@ -100,12 +108,16 @@ static bool print_page(void *ctx, const struct router_reply *reply) {
     struct buf out = {0};
     for (uint32_t i = 0; i < reply->row_count; i++) {
         const struct range_row *row = &reply->rows[i];
-        const uint64_t version = stated_version(run, row);
-        json_row_append_with_version(&out, row->key, row->value, version, hex);
-        export_tally_add(&run->tally, row->key, row->value);
-        export_tally_add_version(&run->tally, version);
+        const struct json_row_view view = {row->key, row->value, stated_version(run, row),
+                                           row->meta.deadline_ms};
+        if (row->meta.lease != 0) {
+            run->leased++;
+            continue;
+        }
+        json_row_append(&out, &view, hex);
+        export_tally_add_view(&run->tally, &view);
     }
-    run->progress.rows += reply->row_count;
+    run->progress.rows = run->tally.rows;
     run->progress.bytes += out.len;
     progress_note_left(&run->progress, reply->ranges_left);
     run->as_of = reply->as_of;
@@ -141,6 +153,7 @@ static enum status open_file(struct export_run *run, const struct export_options
     subject = checksum64_seeded(slice_from_text(options->kv.router), subject); /* the cluster */
     subject = checksum64_seeded(slice_from_buf(&run->span.start), subject);
     subject = checksum64_seeded(slice_from_buf(&run->span.end), subject);
+    subject ^= !options->make_permanent;
     enum status status = export_file_open(&run->file, real ? real : path, subject, &run->error);
     free(real);
     return status;
@@ -226,6 +239,7 @@ static int export_span(struct export_run *run, uint64_t at) {
         request.at = run->as_of;
         common_complain_text("export", "resuming after %" PRIu64 " rows", run->progress.rows);
     }
+    request.with_meta = !run->keeps_leased && export_leases_are_told(run->session, &run->span);
     struct buf start = {0};
     int exit_code = CMD_OK;
     if (library_scan_after(&request, slice_from_buf(&run->file.last_key), &start))
@@ -237,6 +251,8 @@ static int export_span(struct export_run *run, uint64_t at) {
                                  ? "the file was not written; run it again with --resume"
                                  : "the output has no trailer; run it again");
     if (exit_code != CMD_OK) return exit_code;
+    if (!run->cut_off && request.with_meta)
+        export_leases_say_left_out(run->leased, run->file.as_of > 0);
     if (!run->cut_off) end_frame(run);
     if (run->cut_off) return CMD_FAILED; /* kv_main tells of standard output */
     progress_finish(&run->progress);
@@ -266,7 +282,9 @@ static bool parse_at(struct kv_session *session, uint64_t *ret_at) {
 static int run_export(struct kv_session *session, void *target) {
     struct export_options *options = target;
     options->kv.json = true; /* it prints nothing else */
-    struct export_run run = {.session = session, .may_overwrite = options->overwrite};
+    struct export_run run = {.session = session,
+                             .may_overwrite = options->overwrite,
+                             .keeps_leased = options->make_permanent};
     uint64_t at;
     bool sound =
         span_choose(session, "export", &options->span, &run.span) && parse_at(session, &at);

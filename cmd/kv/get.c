@@ -19,7 +19,7 @@ static const struct config_table get_table = {
     .synopsis = "Prints the value of a key, followed by a newline. Exit codes: 0 found, 1 no such "
                 "key, 2 usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla get greeting\n"
-                "  flotilla get greeting --json          # with its version\n"
+                "  flotilla get greeting --json          # with its version, and when it expires\n"
                 "  flotilla get --hex 6772656574\n"
                 "  flotilla get --tuple '(\"issuer\", \"MUNI-77\", 17)'\n"
                 "  flotilla get greeting --stale --router 127.0.0.1:7101\n"
@@ -46,6 +46,7 @@ static void print_json(const struct get *get, const struct router_reply *reply) 
     if (get->found) {
         json_add_bytes(object, "value", reply->rows[0].value, hex);
         json_add_u64(object, "version", reply->rows[0].version);
+        kv_add_deadline_json(object, reply->rows[0].meta.deadline_ms);
     }
     if (reply->as_of) json_add_u64(object, "as_of", reply->as_of);
     kv_print_json_take(get->session, object);

@@ -12,12 +12,14 @@
  *    or a release without pieces. With pieces, a batch that crosses ranges is sent in parts, which
  *    are the same in each run too (clients/c/parts.h).
  * 3. Nothing of an export with a header is written before all of it is checked.
- * 4. Without --overwrite no value is replaced, not even an earlier row's (import_overlap.h). */
+ * 4. Without --overwrite no value is replaced, not even an earlier row's (import_overlap.h).
+ * 5. A key that has expired does not come back (import_deadlines.h). */
 #include <inttypes.h>
 #include <unistd.h>
 
 #include "base/config/config_text.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "cmd/commands.h"
 #include "cmd/kv/import_stripes.h"
 #include "cmd/rows/decrypt.h"
@@ -108,7 +110,9 @@ static void say_what_is_imported(const struct import *import) {
             import->name, keys->unchecked);
         left.verb = "imported at most";
     }
-    left.rows -= keys->repeated;
+    import_deadlines_say(&import->deadlines, import->name, left.rows);
+    left.rows -= min_u64(left.rows, keys->repeated + import->deadlines.overdue +
+                                        import->deadlines.unsupported);
     progress_finish(&left);
 }
 
@@ -132,6 +136,7 @@ static int import_from(struct import *import, int fd) {
     import->history =
         (struct import_history){import->session, import->name, import->options->from_line,
                                 import->options->accept_damage, .ledgers.check = &import->check};
+    import->deadlines = (struct import_deadlines){import->session, import->options->make_permanent};
     import->check = (struct export_check){import_history_note, &import->history};
     import->parts.questions = (struct library_question_caller){
         kv_library(import->session), kv_loop(import->session), import->options->kv.router};

@@ -34,10 +34,11 @@ static void batch_add(struct import *import, struct import_batch *batch) {
     batch->ops[batch->count++] =
         (struct txn_op){.kind = TXN_OP_PUT,
                         .key = arena_copy(&batch->arena, slice_from_buf(&row->key)),
-                        .value = arena_copy(&batch->arena, slice_from_buf(&row->value))};
+                        .value = arena_copy(&batch->arena, slice_from_buf(&row->value)),
+                        .deadline_ms = row->deadline_ms};
     batch->bytes += row->key.len + row->value.len;
     const struct txn_op *op = &batch->ops[batch->count - 1];
-    batch->is_load = batch->is_load && import_history_ignores(op) &&
+    batch->is_load = batch->is_load && op->deadline_ms == 0 && import_history_ignores(op) &&
                      (op == batch->ops || slice_compare(op[-1].key, op->key) < 0);
     batch->last_line = import->reader.next_line - 1;
     if (batch->last_line <= import->counted_line) return;
@@ -183,6 +184,9 @@ int import_write_batches(struct import *import, uint32_t count) {
                                               .guards = batch->guards};
         import->batch_exit_code = import_history_prepare(&import->history, &batch->command,
                                                          batch->origins, &batch->arena);
+        if (import->batch_exit_code == CMD_OK)
+            import->batch_exit_code =
+                import_deadlines_prepare(&import->deadlines, &batch->command, &batch->arena);
         if (!import->options->overwrite) import_overlap_protect(&batch->command);
         kv_consent_if_given(import->session, &batch->command);
         if (batch->command.op_count == 0) { /* all its rows are the copier's, or left out */

@@ -5,6 +5,7 @@
 #include "clients/c/parts.h"
 #include "clients/c/piece.h"
 #include "cmd/cli/progress.h"
+#include "cmd/kv/import_deadlines.h"
 #include "cmd/kv/import_history.h"
 #include "cmd/kv/import_options.h"
 #include "cmd/rows/export_check.h"
@@ -17,7 +18,7 @@ struct import_batch {
     struct import *import;
     uint64_t first_line, last_line;
     bool is_of_piece; /* then the lines are the piece's, and it has only some of them */
-    bool is_load;     /* its rows are plain and ascend, so it may be large */
+    bool is_load;     /* its rows are plain, permanent and ascend, so it may be large */
     bool is_overdue;  /* its rows have waited for more from a pipe until `due_us` */
     uint64_t due_us;
     bool meets_keys;    /* its write was refused because one exists */
@@ -46,6 +47,7 @@ struct import {
     struct row_reader reader;
     struct export_check check;
     struct import_history history;
+    struct import_deadlines deadlines;
     struct import_batch batches[LIBRARY_WRITES_MAX]; /* one for each stripe */
     struct library_batch sent[LIBRARY_WRITES_MAX];   /* those that are being written */
     struct progress progress;

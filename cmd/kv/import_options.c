@@ -18,6 +18,7 @@ static const struct special_option {
     {"format", IMPORT_INPUT_FILE, "--from-etcd reads no file"},
     {"encoding", IMPORT_INPUT_FILE, "--from-etcd reads no file"},
     {"key-file", IMPORT_INPUT_FILE, "--from-etcd reads no file"},
+    {"make-permanent", IMPORT_INPUT_FILE, "--from-etcd copies leases too"},
     {"delimiter", IMPORT_INPUT_TABLE, "the input is not CSV"},
     {"header", IMPORT_INPUT_TABLE, "the input is not CSV"},
     {"columns", IMPORT_INPUT_TABLE, "the input is not CSV"},
@@ -63,6 +64,9 @@ static const struct config_option import_option_table[] = {
     {"overwrite", CONFIG_BOOL, offsetof(struct import_options, overwrite), "false", "", 0, 0,
      "replace the values of keys that exist; of rows with the same key, the last wins",
      .flag_only = true},
+    OPTION_OF(struct import_options, "make-permanent", CONFIG_BOOL, make_permanent, "false", "", 0,
+              0, "store keys without their deadlines; those that have expired are still left out",
+              .flag_only = true),
     {"from-line", CONFIG_U64, offsetof(struct import_options, from_line), "1", "", 0, 0,
      "start at this line, to resume after a failure"},
     {"stripes", CONFIG_U64, offsetof(struct import_options, stripes), "8", "", 1,
@@ -110,7 +114,8 @@ const struct config_table import_table = {
     .synopsis =
         "Imports keys from FILE or standard input: JSON lines as `flotilla export` writes them, "
         "CSV or TSV with the columns key and value, or any table or JSON documents by "
-        "--key-column. Without --overwrite, it stops at a key that has another value. An export "
+        "--key-column. Without --overwrite, it stops at a key that has another value. A key "
+        "with expires_at_ms expires at that time, and is left out if that has passed. An export "
         "is verified first, and nothing is imported unless it is intact. Journals and ledgers keep "
         "their statements; if the source's clock was ahead, the import waits for up to a minute. "
         "Rows are written in batches, so an import is "

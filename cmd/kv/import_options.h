@@ -10,7 +10,7 @@ struct import_options {
     uint64_t from_line, stripes, stripe_bytes;
     char *format, *encoding, *delimiter, *key_column, *value_column, *key_file, *prefix;
     char *columns, *quoting;
-    bool header, accept_damage, whole_rows, overwrite;
+    bool header, accept_damage, whole_rows, overwrite, make_permanent;
     struct import_etcd_options etcd;
     uint32_t given; /* a bit for each of special_options */
     bool has_encoding_flag, has_key_flag;

@@ -131,13 +131,15 @@ struct piece {
     struct library_piece rows; /* numbered by their lines */
     uint64_t first_line, last_line;
     uint64_t start_bytes, end_bytes; /* in the input */
+    bool has_deadlines;              /* so it is no load */
 };
 
 static void move_to_piece(struct import *import, struct import_batch *batch, struct piece *piece) {
     for (uint32_t i = 0; i < batch->count; i++)
-        library_piece_add(&piece->rows,
-                          &(struct library_piece_row){batch->ops[i].key, batch->ops[i].value,
-                                                      batch->origins[i].line});
+        library_piece_add(&piece->rows, &(struct library_piece_row){
+                                            batch->ops[i].key, batch->ops[i].value,
+                                            batch->origins[i].line, batch->ops[i].deadline_ms});
+    piece->has_deadlines |= txn_ops_have_ttl(batch->ops, batch->count);
     piece->last_line = batch->last_line;
     piece->end_bytes = import->reader.lines.taken_bytes;
     import_batch_clear(batch);
@@ -151,7 +153,10 @@ static void fill_from_piece(struct import_batch *batch, const struct piece *piec
     batch->count = cut->count;
     for (uint32_t i = 0; i < cut->count; i++) {
         const struct library_piece_row *row = &cut->rows[i];
-        batch->ops[i] = (struct txn_op){.kind = TXN_OP_PUT, .key = row->key, .value = row->value};
+        batch->ops[i] = (struct txn_op){.kind = TXN_OP_PUT,
+                                        .key = row->key,
+                                        .value = row->value,
+                                        .deadline_ms = row->deadline_ms};
         batch->origins[i] = (struct import_origin){.line = row->number};
     }
 }
@@ -171,7 +176,8 @@ static void write_piece(struct import *import, struct piece *piece) {
     library_piece_sort(&piece->rows);
     /* The next run must find the same batches, so they are only cut at bounds as they are sent. */
     library_piece_cut(&piece->rows, &(struct library_bounds){0},
-                      import->has_loads ? LIBRARY_LOAD : LIBRARY_SMALL_BATCH);
+                      import->has_loads && !piece->has_deadlines ? LIBRARY_LOAD
+                                                                 : LIBRARY_SMALL_BATCH);
     if (piece->rows.disputed.len > 0 && !import->options->overwrite) {
         refuse_piece(import, piece);
         return;

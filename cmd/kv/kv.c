@@ -303,6 +303,10 @@ void kv_add_amount_json(cJSON *parent, const char *name, txn_amount amount) {
         json_add_i64(parent, name, (int64_t)amount);
 }
 
+void kv_add_deadline_json(cJSON *object, uint64_t deadline_ms) {
+    if (deadline_ms > 0) json_add_u64(object, "expires_at_ms", deadline_ms);
+}
+
 void kv_append_delta(struct buf *out, txn_amount delta) {
     if (delta >= 0) buf_append_byte(out, '+');
     txn_amount_append(out, delta);

@@ -116,7 +116,8 @@ void kv_print_json_take(struct kv_session *session, cJSON *object); /* on a line
 
 /* Like json_add_i64, it is a string where a double would not be exact. */
 void kv_add_amount_json(cJSON *parent, const char *name, txn_amount amount);
-void kv_append_delta(struct buf *out, txn_amount delta); /* with its sign, also a + */
+void kv_add_deadline_json(cJSON *object, uint64_t deadline_ms); /* 0 adds nothing */
+void kv_append_delta(struct buf *out, txn_amount delta);        /* with its sign, also a + */
 
 /* ---- requests ---- */
 /* The value of a flag as a version, which it is or at which its time begins. Empty is 0, and "now"

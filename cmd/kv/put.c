@@ -7,14 +7,19 @@
 struct put_options {
     struct kv_options kv;
     char *value_file, *ttl, *lease;
+    bool keep_ttl;
 };
 
 static const struct config_option put_option_table[] = {
     {"value-file", CONFIG_PATH, offsetof(struct put_options, value_file), "", "", 0, 0,
      "read the value from this file instead of VALUE"},
     {"ttl", CONFIG_DURATION, offsetof(struct put_options, ttl), "", "", 0, 0,
-     "delete the key after this long (30s, 10m); with --json and no idempotency key, it gets a "
-     "lease of its own, whose id is printed"},
+     "delete the key after this long (30s, 10m); with --json, and neither --keep-ttl nor an "
+     "idempotency key, it gets a lease of its own, whose id is printed"},
+    OPTION_OF(struct put_options, "keep-ttl", CONFIG_BOOL, keep_ttl, "false", "", 0, 0,
+              "a key that exists keeps its deadline or its lease, or stays permanent; --ttl then "
+              "applies only to a new key",
+              .flag_only = true),
     {"lease", CONFIG_TEXT, offsetof(struct put_options, lease), "", "", 0, 0,
      "delete the key when the lease with this id ends"},
     KV_REQUEST_ID(struct put_options),
@@ -65,10 +70,14 @@ static int run(struct kv_session *session, void *target) {
     int exit_code = CMD_USAGE;
     if (kv_once(session, &once) && options->lease[0]) {
         common_complain_text("put", "--lease takes no idempotency key; use --request-id");
+    } else if (options->keep_ttl && options->lease[0]) {
+        common_complain_text("put", "give either --keep-ttl or --lease");
     } else if (kv_bytes(session, "the key", options->kv.operands.items[0].text, &key) &&
                choose_value(session, options, &value)) {
-        struct txn_op op = {
-            .kind = TXN_OP_PUT, .key = slice_from_buf(&key), .value = slice_from_buf(&value)};
+        struct txn_op op = {.kind = TXN_OP_PUT,
+                            .keeps_ttl = options->keep_ttl,
+                            .key = slice_from_buf(&key),
+                            .value = slice_from_buf(&value)};
         struct txn_command command = {.op_count = 1, .ops = &op};
         exit_code = options->ttl[0] || options->lease[0]
                         ? lease_put(session, &command, options->ttl, options->lease)

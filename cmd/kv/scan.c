@@ -70,6 +70,7 @@ static void append_row(const struct scan *scan, const struct range_row *row, str
         json_add_bytes(object, "key", row->key, hex);
         if (!scan->options->keys_only) json_add_bytes(object, "value", row->value, hex);
         json_add_u64(object, "version", row->version);
+        kv_add_deadline_json(object, row->meta.deadline_ms);
         json_print_take(out, object);
     } else {
         kv_append_key(out, row->key, kv_key_form(&scan->options->kv));

@@ -34,7 +34,7 @@ struct txn_options {
     char *idempotency_key, *scope, *fingerprint;
     uint64_t timeout_ms, deadline_ms;
     struct key_form form;
-    bool snapshot_isolation, read_only, same_steps, may_damage_ledgers, settle;
+    bool snapshot_isolation, read_only, same_steps, may_damage_ledgers, settle, keep_ttl;
 };
 
 #define OPTION(...) OPTION_OF(struct txn_options, __VA_ARGS__)
@@ -65,6 +65,10 @@ static const struct config_option txn_option_table[] = {
     OPTION("status", CONFIG_TEXT, status, "", "", 0, 0,
            "run nothing, but look for a commit of --request-id at this anchor key; without one "
            "there, exit with 2"),
+    OPTION("keep-ttl", CONFIG_BOOL, keep_ttl, "false", "", 0, 0,
+           "keys and counters that exist keep their deadlines or leases, or stay permanent; a ttl "
+           "then applies only to new ones",
+           .flag_only = true),
     KV_PRIORITY(struct txn_options),
     OPTION("may-damage-ledgers", CONFIG_BOOL, may_damage_ledgers, "false", "", 0, 0,
            KV_CONSENT_HELP, .flag_only = true),
@@ -88,7 +92,9 @@ static const struct config_option txn_option_table[] = {
     "no conflict), put KEY VALUE, insert KEY VALUE, delete KEY, "                             \
     "clear START END, clear-prefix PREFIX, add " WRITE_PARTS_ADD ", "                         \
     "max KEY N, min KEY N, confirm ID [AMOUNT] and release ID (of a hold), "                  \
-    "ttl DURATION and ttl off (for the puts and inserts that follow), savepoint, "            \
+    "ttl DURATION and ttl off (for the puts and inserts that follow; a counter takes "        \
+    "[ttl DURATION] [keep-ttl] behind its number), keep-ttl on and keep-ttl off (as "         \
+    "--keep-ttl, for the writes that follow), savepoint, "                                    \
     "undo (roll back to the last savepoint and release it), result TEXT (stored under "       \
     "--idempotency-key), commit, rollback"
 
@@ -119,6 +125,7 @@ struct shell {
     uint64_t savepoints[SAVEPOINTS_MAX];
     uint32_t savepoint_count;
     uint64_t ttl_ms;  /* of the puts and inserts that follow; 0: none */
+    bool keeps_ttl;   /* of the writes that follow */
     struct buf error; /* of the statement's notation */
     char where[32];   /* "line 7: " while a statement other than commit runs; else empty */
 };
@@ -303,7 +310,8 @@ static const char *text_of(struct write_parts *parts, txn_amount amount) {
     return arena_copy_text(&parts->arena, txn_value_bytes(&value, &parts->arena));
 }
 
-static enum flotilla_code add(struct flotilla_txn *txn, struct write_parts *parts) {
+static enum flotilla_code add(struct flotilla_txn *txn, struct write_parts *parts,
+                              const struct flotilla_expiry *expiry) {
     const struct txn_op *op = parts->command.ops;
     const struct flotilla_add_options options = {.size = sizeof(options),
                                                  .minimum = text_of(parts, op->minimum),
@@ -311,7 +319,8 @@ static enum flotilla_code add(struct flotilla_txn *txn, struct write_parts *part
                                                  .journal = op->journal,
                                                  .wide = op->wide,
                                                  .must_exist = op->must_exist,
-                                                 .note = bytes_of(op->value)};
+                                                 .note = bytes_of(op->value),
+                                                 .expiry = expiry};
     return flotilla_txn_add_with(txn, bytes_of(op->key), text_of(parts, op->delta), &options);
 }
 
@@ -322,28 +331,33 @@ static enum flotilla_code end_hold(struct flotilla_txn *txn, struct write_parts 
                                 end->keeps_amount ? text_of(parts, end->keep_amount) : NULL);
 }
 
-static enum flotilla_code write_op(struct flotilla_txn *txn, struct write_parts *parts,
-                                   uint64_t ttl_ms) {
+static struct flotilla_expiry expiry_of(const struct shell *shell, struct txn_op op) {
+    if (txn_op_traits(op.kind)->operand == TXN_OPERAND_VALUE) op.ttl_ms = shell->ttl_ms;
+    if (shell->keeps_ttl) (void)write_parts_keep_ttl(&op); /* other statements do without */
+    return (struct flotilla_expiry){.ttl_ms = op.ttl_ms, .keep_ttl = op.keeps_ttl};
+}
+
+static enum flotilla_code write_op(const struct shell *shell, struct write_parts *parts) {
+    struct flotilla_txn *txn = shell->txn;
     if (parts->ends.count > 0) return end_hold(txn, parts);
     const struct txn_op *op = parts->command.ops;
+    const struct flotilla_expiry expiry = expiry_of(shell, *op);
     struct flotilla_bytes key = bytes_of(op->key), value = bytes_of(op->value);
     switch (op->kind) {
     case TXN_OP_PUT:
-        if (ttl_ms > 0) return flotilla_txn_put_with_ttl(txn, key, value, ttl_ms);
-        return flotilla_txn_put(txn, key, value);
+        return flotilla_txn_put_with_expiry(txn, key, value, &expiry);
     case TXN_OP_INSERT:
-        if (ttl_ms > 0) return flotilla_txn_insert_with_ttl(txn, key, value, ttl_ms);
-        return flotilla_txn_insert(txn, key, value);
+        return flotilla_txn_insert_with_expiry(txn, key, value, &expiry);
     case TXN_OP_DELETE:
         return flotilla_txn_delete(txn, key);
     case TXN_OP_CLEAR:
         return flotilla_txn_clear(txn, &(struct flotilla_interval){.start = key, .end = value}, 0);
     case TXN_OP_ADD:
-        return add(txn, parts);
+        return add(txn, parts, &expiry);
     case TXN_OP_MAX:
-        return flotilla_txn_max(txn, key, op->number);
+        return flotilla_txn_max_with_expiry(txn, key, op->number, &expiry);
     case TXN_OP_MIN:
-        return flotilla_txn_min(txn, key, op->number);
+        return flotilla_txn_min_with_expiry(txn, key, op->number, &expiry);
     }
     return FLOTILLA_INVALID;
 }
@@ -435,6 +449,12 @@ static int set_ttl(struct shell *shell, const char *text) {
     return refuse(shell, "; or write ttl off");
 }
 
+static int set_keep_ttl(struct shell *shell, const char *text) {
+    shell->keeps_ttl = is(text, "on");
+    if (shell->keeps_ttl || is(text, "off")) return GO_ON;
+    return refuse(shell, "write keep-ttl on, or keep-ttl off");
+}
+
 static int run_statement(struct shell *shell, char *line, size_t len) {
     if (strlen(line) < len) return refuse(shell, "a statement has a zero byte; use --hex");
     char *word = line + strspn(line, " \t"), *rest = word + strcspn(word, " \t");
@@ -448,6 +468,8 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
         code = scan(shell, word, rest, &parts);
     } else if (is(word, "ttl")) {
         code = set_ttl(shell, rest);
+    } else if (is(word, "keep-ttl")) {
+        code = set_keep_ttl(shell, rest);
     } else if (is(word, "result")) {
         code = check(shell, flotilla_txn_set_result(shell->txn, flotilla_text(rest)));
     } else if (is(word, "get") || is(word, "lock") || is(word, "snapshot-get")) {
@@ -458,7 +480,7 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
     } else if (write_parts_parse_statement(&item, form, &parts, &shell->error) == STATUS_OK) {
         if (parts.input) *parts.input = SLICE_LITERAL("-"); /* standard input is taken */
         if (parts.command.op_count > 0) keep_id_plain(shell, parts.command.ops[0].key);
-        code = check(shell, write_op(shell->txn, &parts, shell->ttl_ms));
+        code = check(shell, write_op(shell, &parts));
     }
     write_parts_done(&parts);
     return code;
@@ -648,7 +670,7 @@ static int cmd_txn(const struct command_args *args) {
     if (!kv_check_key_flag(args)) return CMD_USAGE;
     int load = common_load(&txn_table, args, &options, &options.common);
     if (load != COMMON_GO_ON) return load;
-    struct shell shell = {.options = &options};
+    struct shell shell = {.options = &options, .keeps_ttl = options.keep_ttl};
     shell.db = security_connect(options.router, &shell.error);
     signals_unblock();
     int code = shell.db ? run(&shell, args) : CMD_UNAVAILABLE;

@@ -11,7 +11,7 @@ struct watch_options {
     struct kv_options kv;
     struct config_list prefixes;
     uint64_t after, limit, broken_exit_code;
-    bool previous, ordered;
+    bool previous, ordered, show_expiry;
 };
 
 #define OPTION(...) OPTION_OF(struct watch_options, __VA_ARGS__)
@@ -25,6 +25,9 @@ static const struct config_option watch_option_table[] = {
     OPTION("limit", CONFIG_U64, limit, "0", "events", 0, UINT64_MAX,
            "exit after this many events; 0: no limit"),
     OPTION("previous", CONFIG_BOOL, previous, "false", "", 0, 0, "also print the previous value"),
+    OPTION("show-expiry", CONFIG_BOOL, show_expiry, "false", "", 0, 0,
+           "print expire in place of delete if the key's ttl has ended; --json always tells that",
+           .flag_only = true),
     OPTION("ordered", CONFIG_BOOL, ordered, "true", "", 0, 0,
            "print whole transactions in commit order, also at --limit; with --no-ordered, no key "
            "waits for another, but a line's version is no place to resume from"),
@@ -72,6 +75,15 @@ struct watch {
 
 /* ---- what is printed ---- */
 
+static bool is_expiry(const struct range_event *event) {
+    return event->deleted && event->deadline_ms > 0;
+}
+
+static const char *verb_of(const struct watch *watch, const struct range_event *event) {
+    if (watch->options->show_expiry && is_expiry(event)) return "expire";
+    return event->deleted ? "delete" : "put";
+}
+
 static void append_value(const struct watch *watch, cJSON *object, const char *name,
                          struct slice value) {
     json_add_bytes(object, name, value, watch->options->kv.hex);
@@ -84,6 +96,8 @@ static void append_json(const struct watch *watch, const struct range_event *eve
     json_add_bytes(object, "key", event->key, watch->options->kv.hex);
     cJSON_AddBoolToObject(object, "deleted", event->deleted);
     if (!event->deleted) append_value(watch, object, "value", event->value);
+    if (is_expiry(event)) json_add_bool(object, "expired", true);
+    kv_add_deadline_json(object, event->deadline_ms);
     if (event->previous_version > 0)
         json_add_u64(object, "previous_version", event->previous_version);
     if (watch->options->previous && event->previous_version > 0)
@@ -94,7 +108,7 @@ static void append_json(const struct watch *watch, const struct range_event *eve
 static void append_line(const struct watch *watch, const struct range_event *event,
                         struct buf *out) {
     bool hex = watch->options->kv.hex;
-    buf_printf(out, "%" PRIu64 "\t%s\t", event->version, event->deleted ? "delete" : "put");
+    buf_printf(out, "%" PRIu64 "\t%s\t", event->version, verb_of(watch, event));
     kv_append_key(out, event->key, kv_key_form(&watch->options->kv));
     buf_append_byte(out, '\t');
     kv_append_word(out, event->value, hex);

@@ -8,6 +8,7 @@ struct write_options {
     struct kv_options kv;
     struct config_list parts;
     char *priority, *ttl;
+    bool keep_ttl;
 };
 
 #define WRITE_PART(name, help) \
@@ -23,7 +24,12 @@ static const struct config_option write_option_table[] = {
     WRITE_PART("confirm", "'ID [AMOUNT]': confirm a hold with this write, or that much of it"),
     WRITE_PART("release", "'ID': release a hold with this write"),
     OPTION_OF(struct write_options, "ttl", CONFIG_DURATION, ttl, "", "", 0, 0,
-              "delete the keys of all puts and inserts after this long (30s, 10m)",
+              "delete the keys of all puts and inserts after this long (30s, 10m); in a write "
+              "without those, the counters of --add, --max and --min",
+              .flag_only = true),
+    OPTION_OF(struct write_options, "keep-ttl", CONFIG_BOOL, keep_ttl, "false", "", 0, 0,
+              "keys and counters that exist keep their deadlines or leases, or stay permanent; a "
+              "ttl then applies only to new ones",
               .flag_only = true),
     KV_PRIORITY(struct write_options),
     KV_REQUEST_ID(struct write_options),
@@ -39,11 +45,12 @@ static const struct config_table write_table = {
         "Checks all guards, then applies all operations in order, atomically: all of them or none. "
         "The keys may be in any ranges. A VALUE is everything after the space that follows the "
         "key; one VALUE may be - for standard input. Put a KEY with spaces in double quotes, where "
-        "\\\", \\\\ and \\xHH stand for a quote, a backslash and a byte. Prints the resulting "
-        "numbers, then the version. The write is retried under one request id until its outcome is "
-        "known. Exit codes: 0 done, 1 refused and nothing was changed (the message says why), 2 "
-        "usage error, 3 timed out and nothing was changed, 4 outcome unknown (the message says how "
-        "to find out), 5 permission denied.",
+        "\\\", \\\\ and \\xHH stand for a quote, a backslash and a byte. A counter gets an expiry "
+        "of its own with [ttl DURATION] [keep-ttl] behind the number of its --add, --max or --min. "
+        "Prints the resulting numbers, then the version. The write is retried under one request id "
+        "until its outcome is known. Exit codes: 0 done, 1 refused and nothing was changed (the "
+        "message says why), 2 usage error, 3 timed out and nothing was changed, 4 outcome unknown "
+        "(the message says how to find out), 5 permission denied.",
     .examples =
         "  flotilla write --add 'issuer/MUNI-77/exposure +250000 min 0 max 5000000' \\\n"
         "      --insert 'issuer/MUNI-77/reservation/R-88421 250000'\n"
@@ -51,21 +58,47 @@ static const struct config_table write_table = {
         "  flotilla write --guard 'version page 461168601842738790' --put 'page -' <page.html\n"
         "  flotilla write --guard 'equals state open' --put 'state closed' --delete opened\n"
         "  flotilla write --add 'count -1 min 0' --request-id order-4711\n"
+        "  flotilla write --add 'calls/ada +1 max 100' --ttl 1m --keep-ttl\n"
+        "  flotilla write --ttl 10m --insert 'code/ada 4711' --add 'tries/ada +1 ttl 1h'\n"
         "  flotilla write --idempotency-key pay-17 --scope ada --fingerprint 'ada bob 50' \\\n"
         "      --add 'ada -50 min 0 must-exist note rent' --add 'bob +50 escrow note rent'\n",
     TABLE_OPTIONS(write_option_table),
 };
 
-/* False, with a sentence in `error`. */
+static bool is_put(const struct txn_op *op) {
+    return txn_op_traits(op->kind)->operand == TXN_OPERAND_VALUE;
+}
+
+/* Scripts count beside a key that expires, and such a counter must stay. False, with a sentence in
+ * `error`. */
 static bool give_ttl(struct txn_command *command, const char *ttl, struct buf *error) {
     uint64_t ttl_ms;
+    bool has_put = false;
+    bool is_used = false;
     if (!write_parts_parse_ttl(ttl, &ttl_ms, error)) return false;
     for (uint32_t i = 0; i < command->op_count; i++)
-        if (txn_op_traits(command->ops[i].kind)->operand == TXN_OPERAND_VALUE)
-            command->ops[i].ttl_ms = ttl_ms;
-    if (txn_ops_have_ttl(command->ops, command->op_count)) return true;
-    buf_printf(error, "--ttl needs a --put or an --insert; a counter cannot expire");
-    return false;
+        has_put |= is_put(&command->ops[i]);
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        struct txn_op *op = &command->ops[i];
+        const bool takes_it = has_put ? is_put(op) : txn_op_traits(op->kind)->computes;
+        if (!takes_it || op->ttl_ms > 0) continue;
+        op->ttl_ms = ttl_ms;
+        is_used = true;
+    }
+    if (!is_used)
+        buf_printf(error,
+                   "--ttl needs a --put, an --insert, or a counter without a ttl of its own");
+    return is_used;
+}
+
+/* Likewise. */
+static bool keep_ttls(struct txn_command *command, struct buf *error) {
+    bool is_used = false;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        is_used |= write_parts_keep_ttl(&command->ops[i]);
+    if (!is_used)
+        buf_printf(error, "--keep-ttl needs a --put, an --insert, or a counter without a journal");
+    return is_used;
 }
 
 static int run(struct kv_session *session, void *target) {
@@ -77,7 +110,8 @@ static int run(struct kv_session *session, void *target) {
     const enum status parsed =
         write_parts_parse(&options->parts, kv_key_form(&options->kv), &parts, &error);
     if (parsed != STATUS_OK ||
-        (options->ttl[0] && !give_ttl(&parts.command, options->ttl, &error))) {
+        (options->ttl[0] && !give_ttl(&parts.command, options->ttl, &error)) ||
+        (options->keep_ttl && !keep_ttls(&parts.command, &error))) {
         common_complain("write", &error);
     } else if (!parts.input || kv_read_value(session, "-", &input)) {
         if (parts.input) *parts.input = slice_from_buf(&input);

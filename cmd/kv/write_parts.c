@@ -8,6 +8,7 @@
 
 #define TEXT_SHOWN_BYTES 200
 #define CLEAR_PREFIX "clear-prefix"
+#define WRONG_TTL "a time to live needs a unit and is at least 1s, such as 30s or 10m"
 
 static const char *const notations[] = {[TXN_OPERAND_NONE] = "KEY",
                                         [TXN_OPERAND_VALUE] = "KEY VALUE",
@@ -268,9 +269,34 @@ static bool note_has_condition(const struct reader *in) {
     return false;
 }
 
+static bool is_of_expiry(struct slice word) {
+    return word_is(word, "ttl") || word_is(word, "keep-ttl");
+}
+
+static bool parse_ttl(struct slice text, uint64_t *ret_ms) {
+    return !quantity_parse_ms(text, ret_ms) && *ret_ms >= TXN_TTL_MS_MIN;
+}
+
+static bool read_expiry(struct reader *in, struct slice word, struct txn_op *op) {
+    if (word_is(word, "ttl")) return parse_ttl(take_word(in), &op->ttl_ms) || refuse(in, WRONG_TTL);
+    op->keeps_ttl = true;
+    return true;
+}
+
+static bool read_number(struct reader *in, struct txn_op *op) {
+    bool right = take_i64(in, &op->number);
+    while (right && !at_end(in)) {
+        const struct slice word = take_word(in);
+        right = is_of_expiry(word) ? read_expiry(in, word, op)
+                                   : refuse(in, "unexpected text at the end");
+    }
+    return right;
+}
+
 static bool read_add_option(struct reader *in, struct slice word, struct txn_op *op) {
     if (word_is(word, "min")) return take_amount(in, &op->minimum);
     if (word_is(word, "max")) return take_amount(in, &op->maximum);
+    if (is_of_expiry(word)) return read_expiry(in, word, op);
     if (word_is(word, "escrow"))
         op->escrow = true;
     else if (word_is(word, "wide"))
@@ -282,9 +308,8 @@ static bool read_add_option(struct reader *in, struct slice word, struct txn_op 
     else if (word_is(word, "journal") || word_is(word, "note"))
         op->journal = true;
     else
-        return refuse(
-            in,
-            "expected min, max, escrow, wide, must-exist, give-back-if-exists, journal or note");
+        return refuse(in, "expected min, max, escrow, wide, must-exist, give-back-if-exists, ttl, "
+                          "keep-ttl, journal or note");
     if (!word_is(word, "note")) return true;
     if (!note_has_condition(in)) return take_value(in, &op->value);
     return refuse(in, "a note takes the rest, so put min, max and must-exist before it; if they "
@@ -346,7 +371,7 @@ static bool read_op(struct reader *in, struct txn_op *op) {
     if (!take_key(in, &op->key)) return false;
     if (operand == TXN_OPERAND_VALUE) return take_value(in, &op->value);
     if (operand == TXN_OPERAND_END) return read_clear(in, op);
-    if (operand == TXN_OPERAND_NUMBER) return take_i64(in, &op->number);
+    if (operand == TXN_OPERAND_NUMBER) return read_number(in, op);
     return operand == TXN_OPERAND_NONE || read_delta(in, op);
 }
 
@@ -418,9 +443,16 @@ enum status write_parts_parse_keys(const struct config_list_item *item, struct k
 }
 
 bool write_parts_parse_ttl(const char *text, uint64_t *ret_ms, struct buf *error) {
-    if (!quantity_parse_ms(slice_from_text(text), ret_ms) && *ret_ms >= TXN_TTL_MS_MIN) return true;
-    buf_printf(error, "a time to live needs a unit and is at least 1s, such as 30s or 10m");
+    if (parse_ttl(slice_from_text(text), ret_ms)) return true;
+    buf_printf(error, WRONG_TTL);
     return false;
+}
+
+bool write_parts_keep_ttl(struct txn_op *op) {
+    const struct txn_op_traits *traits = txn_op_traits(op->kind);
+    if (op->journal || (traits->operand != TXN_OPERAND_VALUE && !traits->computes)) return false;
+    op->keeps_ttl = true;
+    return true;
 }
 
 void write_parts_done(struct write_parts *parts) {

@@ -3,6 +3,8 @@
  *   guard   exists KEY | absent KEY | equals KEY VALUE | version KEY N
  *           unchanged KEY N | unchanged START END N
  *
+ * The number of an add, a max or a min may be followed by `ttl DURATION` and `keep-ttl`.
+ *
  * Words are separated by blanks. A VALUE is all that follows the one blank behind the key. A KEY
  * (or START, END) with blanks in it stands in double quotes; there, and only there, \" \\ and \xHH
  * mean a quote, a backslash and a byte. Other keys are read by program/key_form.h. With --hex,
@@ -55,6 +57,8 @@ enum status write_parts_parse_keys(const struct config_list_item *item, struct k
                                    struct write_parts *ret, struct buf *error) MUST_CHECK;
 /* A time to live, such as 30s. False, with a sentence in `error`. */
 bool write_parts_parse_ttl(const char *text, uint64_t *ret_ms, struct buf *error);
+/* For --keep-ttl. False: the operation can have no ttl, and stays as it is. */
+bool write_parts_keep_ttl(struct txn_op *op);
 void write_parts_done(struct write_parts *parts);
 
 #endif

@@ -83,7 +83,7 @@ static int put_with_ttl(struct lease_asker *asker, const struct txn_command *pla
     struct txn_command command = {.op_count = 1, .ops = &op};
     struct router_once once;
     if (!lease_parse_ttl(asker, ttl, &op.ttl_ms)) return CMD_USAGE;
-    if (kv_once(asker->session, &once)) return kv_write(asker->session, &command);
+    if (op.keeps_ttl || kv_once(asker->session, &once)) return kv_write(asker->session, &command);
     if (!kv_session_options(asker->session)->json) return kv_put_with_ttl(asker->session, &command);
     struct lease_question put = {.op = LEASE_WRITE, .command = plain};
     const int exit_code = grant_for_put(asker, &op, &put);

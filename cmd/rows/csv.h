@@ -24,6 +24,8 @@ struct csv_column {
 struct csv_columns {
     struct csv_column keys[JSON_KEY_PARTS_MAX], value;
     uint32_t key_count;
+    bool has_deadlines;
+    size_t deadline_index;
     size_t width;      /* the fields from here on must be empty */
     size_t fields_max; /* of a row; where columns are ignored, one more field may hide a shift */
     /* A bit for each column without a name, which must be empty. The first column is exempt: data
@@ -43,7 +45,8 @@ struct csv_columns {
 /* Whether the record names the columns of the key and, unless rows are whole, of the value. */
 bool csv_columns_is_header(const struct csv_record *record, struct csv_names names);
 /* Of such a record. INVALID with a sentence: it has a column twice, or one that would be dropped
- * although the user has not named that of the value. */
+ * although the user has not named that of the value. Where it would be dropped so, the column
+ * expires_at_ms has the keys' deadlines. */
 enum status csv_columns_read(const struct csv_record *header, struct csv_names names,
                              struct buf *error, struct csv_columns *ret_columns) MUST_CHECK;
 /* Replaces what `row` holds by the text of those fields, unchanged. With `whole_names`

@@ -12,7 +12,8 @@
 
 /* What a column is for. A role below these is the number of a part of the key. */
 #define ROLE_VALUE JSON_KEY_PARTS_MAX
-#define ROLE_OTHER (ROLE_VALUE + 1)
+#define ROLE_DEADLINE (ROLE_VALUE + 1)
+#define ROLE_OTHER (ROLE_VALUE + 2)
 
 struct roles {
     struct csv_names names;
@@ -48,6 +49,8 @@ static uint32_t role_of(struct slice field, const struct roles *roles, bool *ret
     if (names.whole) return ROLE_OTHER;
     if (value_hex || is_named(field, slice_from_text(names.value ? names.value : "value")))
         return ROLE_VALUE;
+    if (!names.value && is_named(field, SLICE_LITERAL(JSON_ROW_DEADLINE_NAME)))
+        return ROLE_DEADLINE;
     return ROLE_OTHER;
 }
 
@@ -92,8 +95,13 @@ enum status csv_columns_read(const struct csv_record *header, struct csv_names n
         if (role == ROLE_OTHER) continue;
         if (seen[role]) return refuse_column(name, "appears twice; remove one", error);
         seen[role] = true;
-        *(role == ROLE_VALUE ? &columns.value : &columns.keys[role]) = (struct csv_column){i, hex};
+        if (role == ROLE_DEADLINE)
+            columns.deadline_index = i;
+        else
+            *(role == ROLE_VALUE ? &columns.value : &columns.keys[role]) =
+                (struct csv_column){i, hex};
     }
+    columns.has_deadlines = seen[ROLE_DEADLINE];
     columns.fields_max = columns.width > 2 ? header->count : SIZE_MAX;
     *ret_columns = columns;
     return STATUS_OK;
@@ -176,5 +184,9 @@ enum status csv_columns_take_row(const struct csv_columns *columns, const struct
     if (status == STATUS_OK)
         status = whole_names.len > 0 ? csv_whole_take_row(record, whole_names, &row->value, error)
                                      : take_field(record, columns->value, &row->value, error);
+    row->deadline_ms = 0;
+    if (status == STATUS_OK && columns->has_deadlines)
+        status =
+            json_row_set_deadline(row, csv_record_field(record, columns->deadline_index), error);
     return status == STATUS_OK ? json_row_check(row, error) : status;
 }

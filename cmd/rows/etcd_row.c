@@ -69,7 +69,7 @@ enum status etcd_row_parse(struct slice line, struct json_row *row, bool *has_le
     if (member(object, "lease")) *has_lease = true;
     cJSON_Delete(object);
     if (status != STATUS_OK) return status;
-    row->version = 0;
+    row->version = row->deadline_ms = 0;
     row->key_type = json_is_text(slice_from_buf(&row->key)) ? JSON_KEY_TEXT : JSON_KEY_BYTES;
     return json_row_check(row, error);
 }

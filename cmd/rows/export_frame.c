@@ -18,15 +18,25 @@ void export_tally_add(struct export_tally *tally, struct slice key, struct slice
     tally->checksum = checksum64_seeded(value, checksum64_seeded(key, tally->checksum));
 }
 
+static void add_number(uint64_t *checksum, uint64_t number) {
+    const uint64_t bytes = htole64(number);
+    if (number > 0) *checksum = checksum64_seeded(slice_make(&bytes, sizeof(bytes)), *checksum);
+}
+
 void export_tally_add_version(struct export_tally *tally, uint64_t version) {
-    const uint64_t bytes = htole64(version);
-    if (version > 0)
-        tally->versions = checksum64_seeded(slice_make(&bytes, sizeof(bytes)), tally->versions);
+    add_number(&tally->versions, version);
+}
+
+void export_tally_add_view(struct export_tally *tally, const struct json_row_view *row) {
+    export_tally_add(tally, row->key, row->value);
+    add_number(&tally->checksum, row->deadline_ms);
+    export_tally_add_version(tally, row->version);
 }
 
 void export_tally_add_row(struct export_tally *tally, const struct json_row *row) {
-    export_tally_add(tally, slice_from_buf(&row->key), slice_from_buf(&row->value));
-    export_tally_add_version(tally, row->version);
+    export_tally_add_view(tally, &(struct json_row_view){slice_from_buf(&row->key),
+                                                         slice_from_buf(&row->value), row->version,
+                                                         row->deadline_ms});
 }
 
 void export_frame_append_header(struct buf *out) {

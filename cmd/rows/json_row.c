@@ -14,14 +14,20 @@
 #define ONE_OBJECT "each line must be one JSON object"
 #define NAME_SHOWN_BYTES 40u
 
-void json_row_append_with_version(struct buf *out, struct slice key, struct slice value,
-                                  uint64_t version, bool hex) {
+void json_row_append(struct buf *out, const struct json_row_view *row, bool hex) {
     cJSON *object = json_object();
-    json_add_bytes(object, "key", key, hex);
-    json_add_bytes(object, "value", value, hex);
-    if (version > 0) json_add_u64(object, "version", version);
+    json_add_bytes(object, "key", row->key, hex);
+    json_add_bytes(object, "value", row->value, hex);
+    if (row->version > 0) json_add_u64(object, "version", row->version);
+    if (row->deadline_ms > 0) json_add_u64(object, JSON_ROW_DEADLINE_NAME, row->deadline_ms);
     json_print_take(out, object);
     buf_append_byte(out, '\n');
+}
+
+void json_row_append_with_version(struct buf *out, struct slice key, struct slice value,
+                                  uint64_t version, bool hex) {
+    json_row_append(out, &(struct json_row_view){.key = key, .value = value, .version = version},
+                    hex);
 }
 
 static enum status refuse(struct buf *error, const char *sentence) {
@@ -144,6 +150,29 @@ static uint64_t version_of(struct slice line, const cJSON *member, size_t index)
                                                                                 : 0;
 }
 
+enum status json_row_set_deadline(struct json_row *row, struct slice text, struct buf *error) {
+    txn_amount number = 0;
+    text = config_text_trim(text);
+    if ((text.len > 0 && !txn_amount_parse(text, &number)) ||
+        (number != 0 && (number < TXN_DEADLINE_MS_MIN || number > TXN_DEADLINE_MS_MAX)))
+        return refuse(
+            error, JSON_ROW_DEADLINE_NAME
+            " must be a time in milliseconds since 1970, "
+            "with all its digits, such as 1798761600000; leave it empty for a permanent key");
+    row->deadline_ms = (uint64_t)number;
+    return STATUS_OK;
+}
+
+static enum status take_deadline(struct json_row *row, const cJSON *member, struct slice source,
+                                 struct buf *error) {
+    if (row->names_deadline)
+        return refuse(error, "it has \"" JSON_ROW_DEADLINE_NAME "\" twice; give one");
+    row->names_deadline = true;
+    if (cJSON_IsNull(member)) return STATUS_OK;
+    return json_row_set_deadline(
+        row, cJSON_IsString(member) ? slice_from_text(member->valuestring) : source, error);
+}
+
 static enum status refuse_member(const cJSON *member, struct buf *error) {
     buf_printf(error, "\"");
     json_append_escaped(error,
@@ -198,7 +227,8 @@ enum status json_row_parse(struct slice line, struct json_row *row, struct buf *
     enum status status = parse_object(line, false, error, &object);
     if (status != STATUS_OK) return status;
     size_t index = 0;
-    row->version = 0;
+    row->version = row->deadline_ms = 0;
+    row->names_deadline = false;
     for (const cJSON *member = object->child; member && status == STATUS_OK;
          member = member->next, index++) {
         struct field *field = names(&key, member) ? &key : names(&value, member) ? &value : NULL;
@@ -209,6 +239,8 @@ enum status json_row_parse(struct slice line, struct json_row *row, struct buf *
             status = take_member(field, member, number, error);
         else if (strcmp(member->string, "version") == 0)
             row->version = version_of(line, member, index);
+        else if (strcmp(member->string, JSON_ROW_DEADLINE_NAME) == 0)
+            status = take_deadline(row, member, source_of_member(line, index), error);
         else
             status = refuse_member(member, error);
     }
@@ -299,7 +331,7 @@ enum status json_row_parse_document(struct slice line, struct json_fields fields
     cJSON *object;
     enum status status = parse_object(line, true, error, &object);
     if (status != STATUS_OK) return status;
-    row->version = 0;
+    row->version = row->deadline_ms = 0;
     status = take_keys(line, object, fields.key ? fields.key : "key", row, error);
     if (!fields.value)
         buf_assign(&row->value, config_text_trim(line));

@@ -5,7 +5,8 @@
  *
  * Bytes that are no UTF-8, or have a zero, stand in hexadecimal under <name>_hex. A whole
  * number may stand for the text of its digits. Entries of journals and rows of ledgers also have
- * their "version" (layers/ledger/rows/copy.h). */
+ * their "version" (layers/ledger/rows/copy.h). A key that expires has "expires_at_ms", in
+ * milliseconds since 1970. Release 0.7.0 refuses such a row, and so cannot make it permanent. */
 #ifndef FLOTILLA_CMD_JSON_ROW_H
 #define FLOTILLA_CMD_JSON_ROW_H
 
@@ -16,6 +17,9 @@
 
 /* A byte takes up to six characters: \u0001. */
 #define JSON_ROW_LINE_BYTES_MAX (6u * (TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX) + 1024u)
+
+/* Of a member, and of a table's column. */
+#define JSON_ROW_DEADLINE_NAME "expires_at_ms"
 
 /* How the input gave a key. An integer and a UUID are held as their text. */
 enum json_key_type { JSON_KEY_TEXT, JSON_KEY_BYTES, JSON_KEY_INTEGER, JSON_KEY_UUID };
@@ -35,9 +39,18 @@ struct json_row {
     struct json_key_part leading[JSON_KEY_PARTS_MAX - 1];
     enum json_key_type key_type; /* of the last or only part */
     uint64_t version;            /* 0: the line states none */
+    uint64_t deadline_ms;        /* 0: the key is permanent */
+    bool names_deadline; /* after json_row_parse: the line has that member, if only as null */
+};
+
+struct json_row_view {
+    struct slice key, value;
+    uint64_t version, deadline_ms; /* 0: it is left out */
 };
 
 /* With the line's end. `hex`: text is written in hexadecimal, too. */
+void json_row_append(struct buf *out, const struct json_row_view *row, bool hex);
+/* The same for a permanent key. */
 void json_row_append_with_version(struct buf *out, struct slice key, struct slice value,
                                   uint64_t version, bool hex);
 /* Replaces what `row` holds. It takes nothing that it would have to guess at, and nothing beyond
@@ -60,6 +73,9 @@ enum status json_row_parse_object(struct slice line, struct buf *error,
 /* Appends part number `index` to the key. The first replaces it. */
 void json_row_set_key_part(struct json_row *row, uint32_t index, struct slice bytes,
                            enum json_key_type type);
+/* Sets the deadline from its digits. Empty and 0 are none. INVALID with a sentence. */
+enum status json_row_set_deadline(struct json_row *row, struct slice text,
+                                  struct buf *error) MUST_CHECK;
 /* INVALID with a sentence: the key or the value is beyond its limits. */
 enum status json_row_check(const struct json_row *row, struct buf *error) MUST_CHECK;
 void json_row_done(struct json_row *row);

@@ -126,7 +126,8 @@ static bool begins_documents(struct row_reader *reader, struct slice line) {
         (!names->key || !strcmp(names->key, "key") || !strcmp(names->key, "key_hex")) &&
         (!names->value || !strcmp(names->value, "value") || !strcmp(names->value, "value_hex"));
     struct buf ignored = {0}; /* the line is read again */
-    bool is_row = json_row_parse(line, &reader->row, &ignored) == STATUS_OK;
+    bool is_row =
+        json_row_parse(line, &reader->row, &ignored) == STATUS_OK && !reader->row.names_deadline;
     bool is_document = take_document(reader, line, &ignored) == STATUS_OK;
     buf_done(&ignored);
     return is_row == is_document ? !are_usual : is_document;

@@ -27,6 +27,20 @@ Test(json_row, reads_what_other_programs_write) {
     reads("{\"key_hex\":\"00Ff\",\"value_hex\":\"\"}", SLICE_LITERAL("\0\xff"), SLICE_EMPTY);
 }
 
+/* A time in seconds or microseconds would delete the key at once, or never. */
+Test(json_row, a_deadline_is_in_milliseconds_or_absent) {
+#define ROW "{\"key\":\"a\",\"value\":\"1\",\"expires_at_ms\":"
+    reads(ROW "null}", SLICE_LITERAL("a"), SLICE_LITERAL("1"));
+    reads(ROW "0}", SLICE_LITERAL("a"), SLICE_LITERAL("1"));
+    reads(ROW "\"1798761600000\"}", SLICE_LITERAL("a"), SLICE_LITERAL("1"));
+    refuses(ROW "1798761600}", "milliseconds");
+    refuses(ROW "1798761600000000}", "milliseconds");
+    refuses(ROW "-1}", "milliseconds");
+    refuses(ROW "true}", "milliseconds");
+    refuses(ROW "1798761600000,\"expires_at_ms\":0}", "twice");
+#undef ROW
+}
+
 /* A double would round the first. */
 Test(json_row, reads_a_whole_number_digit_by_digit) {
     reads("{\"version\":{\"a:\":[1]},\"key\":\"\\\":\",\"value\": -9007199254740993 }",

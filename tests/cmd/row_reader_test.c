@@ -23,15 +23,19 @@ static void append_row(struct buf *out, struct slice key, struct slice value) {
     buf_printf(out, "|");
 }
 
-/* Appends "key=value|" for each row, and "line N: why" if the input does not end well. */
+/* Appends "key=value|" or "key=value@deadline|" for each row, and "line N: why" if the input does
+ * not end well. */
 static bool read_and_close(int fd, const struct row_reader_options *options, struct buf *out) {
     struct row_reader reader;
     struct buf error = {0};
     enum status status;
     row_reader_init(&reader, fd, options);
-    while ((status = row_reader_next(&reader, &error)) == STATUS_OK)
-        if (reader.has_row)
-            append_row(out, slice_from_buf(&reader.row.key), slice_from_buf(&reader.row.value));
+    while ((status = row_reader_next(&reader, &error)) == STATUS_OK) {
+        if (!reader.has_row) continue;
+        if (reader.row.deadline_ms > 0)
+            buf_printf(&reader.row.value, "@%" PRIu64, reader.row.deadline_ms);
+        append_row(out, slice_from_buf(&reader.row.key), slice_from_buf(&reader.row.value));
+    }
     if (status != STATUS_NOT_FOUND)
         buf_printf(out, "line %" PRIu64 ": %s", reader.first_line, (const char *)error.data);
     row_reader_done(&reader);
@@ -111,6 +115,22 @@ Test(row_reader, leaves_the_text_of_a_field_alone) {
 Test(row_reader, drops_no_text_of_a_column_without_a_name_but_row_numbers) {
     reads(&any, ",key,,value\n0,a,,1\n", "a=1|");
     refuses(&any, "key,,value\na,250,000\n", "line 2:", "field 2 has no name");
+}
+
+Test(row_reader, reads_deadlines_only_where_earlier_releases_refused_them) {
+    static const char json[] = "{\"key\":\"a\",\"value\":\"1\",\"expires_at_ms\":1798761600000}\n"
+                               "{\"key\":\"b\",\"value\":\"2\"}\n";
+    static const char csv[] = "Expires_At_Ms,key,value\n1798761600000,a,1\n,b,2\n";
+    const struct row_reader_options named = {.csv.names = {"key", "value"}};
+    const struct row_reader_options whole = {.csv.names = {"key", .whole = true}};
+    reads(&any, json, "a=1@1798761600000|b=2|");
+    reads(&any, csv, "a=1@1798761600000|b=2|");
+    reads(&named, json, "a=1|b=2|");
+    reads(&named, csv, "a=1|b=2|");
+    reads(&whole, "key,expires_at_ms\na,7\n", "a={\"key\":\"a\",\"expires_at_ms\":\"7\"}|");
+    reads(&any, "key,value,expires_at_ms\na,1,1798761600000\n" MARK "key,value\nb,2\n",
+          "a=1@1798761600000|b=2|");
+    refuses(&any, "key;value;expires_at_ms\na;1;1,79876E+12\n", "line 2:", "all its digits");
 }
 
 Test(row_reader, takes_the_columns_that_the_user_names) {

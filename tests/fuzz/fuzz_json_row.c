@@ -5,15 +5,16 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void check_round_trip(struct slice key, struct slice value) {
+static void check_round_trip(struct slice key, struct slice value, uint64_t deadline_ms) {
     struct buf line = {0}, error = {0};
     struct json_row row = {0};
-    json_row_append_with_version(&line, key, value, 0, false);
+    json_row_append(&line, &(struct json_row_view){key, value, .deadline_ms = deadline_ms}, false);
     line.len--;
     ASSERT(!memchr(line.data, '\n', line.len));
     ASSERT(json_row_parse(slice_from_buf(&line), &row, &error) == STATUS_OK);
     ASSERT(slice_equal(slice_from_buf(&row.key), key));
     ASSERT(slice_equal(slice_from_buf(&row.value), value));
+    ASSERT_CMP(row.deadline_ms, ==, deadline_ms);
     json_row_done(&row);
     buf_done(&line);
 }
@@ -23,9 +24,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct buf error = {0};
     enum status status = json_row_parse(slice_make(data, size), &row, &error);
     ASSERT((status == STATUS_INVALID) == (error.len > 0));
-    if (status == STATUS_OK) check_round_trip(slice_from_buf(&row.key), slice_from_buf(&row.value));
+    if (status == STATUS_OK)
+        check_round_trip(slice_from_buf(&row.key), slice_from_buf(&row.value), row.deadline_ms);
     if (size > 0 && size <= TXN_KEY_BYTES_MAX)
-        check_round_trip(slice_make(data, size), slice_make(data + 1, size - 1));
+        check_round_trip(slice_make(data, size), slice_make(data + 1, size - 1), 0);
     json_row_done(&row);
     buf_done(&error);
     return 0;
