@@ -153,6 +153,8 @@ static uint64_t version_of(struct slice line, const cJSON *member, size_t index)
 enum status json_row_set_deadline(struct json_row *row, struct slice text, struct buf *error) {
     txn_amount number = 0;
     text = config_text_trim(text);
+    /* A data frame writes whole numbers so if their column has gaps. */
+    if (text.len > 2 && memcmp(text.data + text.len - 2, ".0", 2) == 0) text.len -= 2;
     if ((text.len > 0 && !txn_amount_parse(text, &number)) ||
         (number != 0 && (number < TXN_DEADLINE_MS_MIN || number > TXN_DEADLINE_MS_MAX)))
         return refuse(

@@ -130,6 +130,7 @@ Test(row_reader, reads_deadlines_only_where_earlier_releases_refused_them) {
     reads(&whole, "key,expires_at_ms\na,7\n", "a={\"key\":\"a\",\"expires_at_ms\":\"7\"}|");
     reads(&any, "key,value,expires_at_ms\na,1,1798761600000\n" MARK "key,value\nb,2\n",
           "a=1@1798761600000|b=2|");
+    reads(&any, "key,value,expires_at_ms\na,1,1798761600000.0\n", "a=1@1798761600000|");
     refuses(&any, "key;value;expires_at_ms\na;1;1,79876E+12\n", "line 2:", "all its digits");
 }
 

@@ -65,7 +65,9 @@ class OldRouter(grpc.GenericRpcHandler):
 
         if details.method.endswith("/Pipe"):
             return grpc.stream_stream_rpc_method_handler(pipe)
-        return grpc.unary_unary_rpc_method_handler(scan) if details.method.endswith("/Scan") else None
+        if details.method.endswith("/Scan"):
+            return grpc.unary_unary_rpc_method_handler(scan)
+        return None
 
 
 class Deadlines(unittest.TestCase):
@@ -89,6 +91,9 @@ class Deadlines(unittest.TestCase):
         return {key: deadline_ms and round((deadline_ms - now_ms()) / HOUR_MS)
                 for key, deadline_ms in self.deadlines(prefix).items()}
 
+    def put_leased(self, key):
+        self.call("put", key, "v", "--lease", self.call("lease", "grant", "1h")[0].strip())
+
     def file(self, text, suffix=".jsonl"):
         path = self.folder / (self.id() + suffix)
         path.write_text(text)
@@ -97,12 +102,14 @@ class Deadlines(unittest.TestCase):
     def test_only_json_tells_a_deadline(self):
         self.call("import", stdin=row("read/a", LATE_MS) + row("read/b"))
         self.assertEqual(self.deadlines("read/"), {"a": LATE_MS, "b": None})
-        self.assertEqual(json.loads(self.call("get", "read/a", "--json")[0])["expires_at_ms"], LATE_MS)
+        got = json.loads(self.call("get", "read/a", "--json")[0])
+        self.assertEqual(got["expires_at_ms"], LATE_MS)
         self.assertEqual(self.call("get", "read/a")[0], "v\n")
         self.assertEqual(self.call("scan", "--prefix", "read/")[0], "read/a\tv\nread/b\tv\n")
 
     def test_a_watch_tells_an_expiry_from_a_deletion(self):
-        watch = ["watch", "watched", "--limit", "4", "--after", self.call("current-version")[0].strip()]
+        version = self.call("current-version")[0].strip()
+        watch = ["watch", "watched", "--limit", "4", "--after", version]
         self.call("put", "watched", "v", "--ttl", "1h")
         self.call("delete", "watched")
         self.call("put", "watched", "v", "--ttl", "1s")
@@ -117,10 +124,11 @@ class Deadlines(unittest.TestCase):
         self.call("import", stdin="".join(row(f"keep/{key}", LATE_MS, "1") for key in "abcdefgh"))
         self.call("put", "keep/a", "2", "--keep-ttl")
         self.call("put", "keep/b", "2", "--keep-ttl", "--ttl", "1h", "--json")
-        self.call("write", "--keep-ttl", "--put", "keep/c 2", "--add", "keep/d 1", "--delete", "none",
-                  "--add", "books 1 journal")
-        self.call("txn", "--keep-ttl", stdin="put keep/e 2\nmax keep/f 2\ndelete none\nkeep-ttl off\n"
-                                             "add keep/g 1 keep-ttl\nput keep/h 2\ncommit\n")
+        self.call("write", "--keep-ttl", "--put", "keep/c 2", "--add", "keep/d 1",
+                  "--delete", "none", "--add", "books 1 journal")
+        self.call("txn", "--keep-ttl",
+                  stdin="put keep/e 2\nmax keep/f 2\ndelete none\nkeep-ttl off\n"
+                        "add keep/g 1 keep-ttl\nput keep/h 2\ncommit\n")
         self.assertEqual(self.deadlines("keep/"), {**dict.fromkeys("abcdefg", LATE_MS), "h": None})
         self.call("put", "keep/a", "3", "--keep-ttl", "--lease", "1", code=USAGE)
         self.call("write", "--keep-ttl", "--delete", "keep/a", code=USAGE)
@@ -129,8 +137,10 @@ class Deadlines(unittest.TestCase):
         self.call("write", "--ttl", "1h", "--insert", "count/a v", "--add", "count/b 1",
                   "--add", "count/c 1 ttl 2h max 5", "--min", "count/d 1 ttl 3h")
         self.call("write", "--ttl", "1h", "--add", "count/e 1", "--max", "count/f 1 ttl 2h")
-        self.call("txn", stdin="ttl 1h\nput count/g v\nadd count/h 1\nadd count/i 1 ttl 2h\ncommit\n")
-        self.assertEqual(self.hours("count/"), dict(zip("abcdefghi", [1, None, 2, 3, 1, 2, 1, None, 2])))
+        self.call("txn", stdin="ttl 1h\nput count/g v\nadd count/h 1\n"
+                               "add count/i 1 ttl 2h\ncommit\n")
+        self.assertEqual(self.hours("count/"),
+                         dict(zip("abcdefghi", [1, None, 2, 3, 1, 2, 1, None, 2])))
         for wrong in "n 1 ttl", "n 1 ttl 5", "n 1 ttl 1h journal":
             self.call("write", "--add", wrong, code=USAGE)
         self.call("hold", "reserve", "1h", "--add", "n 1 ttl 1h", code=USAGE)
@@ -145,7 +155,7 @@ class Deadlines(unittest.TestCase):
 
     def test_a_copy_keeps_deadlines_and_held_counters_but_no_leased_keys(self):
         self.call("put", "from/a", "v", "--ttl", "1h")
-        self.call("put", "from/leased", "v", "--lease", self.call("lease", "grant", "1h")[0].strip())
+        self.put_leased("from/leased")
         self.call("hold", "reserve", "1h", "--add", "from/held 1")
         wanted = self.deadlines("from/")
         exported, said = self.call("export", "--prefix", "from/", "--make-permanent")
@@ -174,11 +184,11 @@ class Deadlines(unittest.TestCase):
     def test_an_unsorted_table_has_deadlines(self):
         wanted = {str(number * 7 % 3000): [None, PAST_MS, LATE_MS + number][number % 3]
                   for number in range(3000)}
-        table = "".join(f"table/{key},v,{deadline_ms or ''}\n" for key, deadline_ms in wanted.items())
+        table = "".join(f"table/{key},v,{at_ms or ''}\n" for key, at_ms in wanted.items())
         said = self.call("import", self.file("key,value,expires_at_ms\n" + table, ".csv"))[1]
         self.assertIn("1000 of 3000 rows are left out", said)
-        self.assertEqual(self.deadlines("table/"), {key: deadline_ms for key, deadline_ms in wanted.items()
-                                                    if deadline_ms != PAST_MS})
+        self.assertEqual(self.deadlines("table/"),
+                         {key: at_ms for key, at_ms in wanted.items() if at_ms != PAST_MS})
 
     def test_an_import_resumes_after_one_of_its_keys_has_expired(self):
         rows = row("again/a") + row("again/b", now_ms() + 2000) + row("again/c", PAST_MS)
@@ -191,14 +201,15 @@ class Deadlines(unittest.TestCase):
         self.assertEqual(self.call("scan", "--prefix", "again/")[0], "again/a\tnewer\n")
 
     def test_an_export_warns_if_the_server_cannot_tell_leases(self):
-        self.call("put", "old/leased", "v", "--lease", self.call("lease", "grant", "1h")[0].strip())
+        self.put_leased("old/leased")
         kv, _ = cluster.generated_client(str(self.folder))
         channel = self.enterContext(grpc.insecure_channel(self.dev.router))
         server = grpc.server(concurrent.futures.ThreadPoolExecutor(4), [OldRouter(channel, kv)])
         port = server.add_insecure_port("127.0.0.1:0")
         server.start()
         self.addCleanup(server.stop, None)
-        code, out, err = cluster.run(["export", "--prefix", "old/", "--router", f"127.0.0.1:{port}"])
+        address = f"127.0.0.1:{port}"
+        code, out, err = cluster.run(["export", "--prefix", "old/", "--router", address])
         self.assertEqual(code, OK, err)
         self.assertIn("old/leased", out)
         self.assertIn("exported as permanent keys", err)
