@@ -62,6 +62,15 @@ bool txn_span_locks_covering(const struct txn_evaluation *eval, struct slice key
     return checked(eval, found, ret_lock);
 }
 
+bool txn_span_locks_have(const struct txn_evaluation *eval, struct slice key) {
+    if (eval->span->unlocked || !eval->apply->all_locks) return false;
+    struct txn_evaluation writer = *eval;
+    struct txn_lock lock;
+    writer.passes_fences = false;
+    return txn_span_locks_find(&writer, key, &(struct txn_lock_filter){0}, &lock) ||
+           txn_span_locks_covering(&writer, key, &lock);
+}
+
 bool txn_span_locks_overlapping(const struct txn_evaluation *eval, struct slice start,
                                 struct slice end, struct txn_lock *ret_lock) {
     return txn_locks_overlapping(table_for_span(eval, start, end), start, end, eval->passes_fences,

@@ -19,6 +19,8 @@ bool txn_span_locks_first(const struct txn_evaluation *eval, struct slice start,
 /* It overlooks fences if the command passes them. */
 bool txn_span_locks_covering(const struct txn_evaluation *eval, struct slice key,
                              struct txn_lock *ret_lock);
+/* Whether any lock or fence has the key. It alone may be asked without a table of locks. */
+bool txn_span_locks_have(const struct txn_evaluation *eval, struct slice key);
 /* False if the span ends in the head: the add is then refused, whatever is locked. */
 bool txn_span_locks_in_head(const struct txn_evaluation *eval, struct slice counter,
                             struct txn_lock *ret_lock);

@@ -2,21 +2,13 @@
 
 #include "txn/locks/span_locks.h"
 
-static bool is_locked(const struct txn_evaluation *eval, struct slice key) {
-    struct txn_evaluation writer = *eval;
-    struct txn_lock lock;
-    if (eval->span->unlocked || !eval->apply->all_locks) return false;
-    writer.passes_fences = false;
-    return txn_span_locks_find(&writer, key, &(struct txn_lock_filter){0}, &lock) ||
-           txn_span_locks_covering(&writer, key, &lock);
-}
-
 /* Whether the key's deadline lies so far back, and nothing keeps it from expiring. */
 static bool may_expire(const struct txn_evaluation *eval, const struct txn_overlay_key *key,
                        uint64_t after_ms) {
     const uint64_t deadline_ms = mvcc_deadline_ms(&key->newest);
     const uint64_t now_ms = txn_time_ms(eval->command->commit_ts, eval->span->clock.least_ms);
-    return deadline_ms > 0 && deadline_ms + after_ms <= now_ms && !is_locked(eval, key->node.key);
+    return deadline_ms > 0 && deadline_ms + after_ms <= now_ms &&
+           !txn_span_locks_have(eval, key->node.key);
 }
 
 enum status txn_overdue_expire(struct txn_evaluation *eval) {
