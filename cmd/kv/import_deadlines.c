@@ -9,14 +9,8 @@
 #include "clients/c/retry.h"
 #include "cmd/moment.h"
 
-/* More than the default of placement's --timestamp-window-ms. */
-#define MARGIN_MS 5000U
-
-uint64_t import_deadlines_now_ms(struct import_clocks clocks) {
-    const uint64_t least_ms = clocks.cluster_ms - min_u64(clocks.cluster_ms, MARGIN_MS);
-    return min_u64(max_u64(clocks.local_ms, least_ms), clocks.cluster_ms);
-}
-
+/* Versions may run ahead, and this machine's clock may be wrong. So a row is left out only if both
+ * say so. Any other that is overdue expires as soon as it is written. */
 static int read_time(struct import_deadlines *deadlines) {
     if (deadlines->cluster.version == 0) {
         const int exit_code = kv_ask_facts(deadlines->session, "import", &deadlines->cluster);
@@ -24,9 +18,9 @@ static int read_time(struct import_deadlines *deadlines) {
         deadlines->asked_us = clock_monotonic_us(clock_system());
     }
     const uint64_t since_ms = (clock_monotonic_us(clock_system()) - deadlines->asked_us) / 1000;
-    deadlines->judged_ms = import_deadlines_now_ms((struct import_clocks){
-        .cluster_ms = flotilla_time_of_version(deadlines->cluster.reached_ts) + since_ms,
-        .local_ms = clock_wall_ms(clock_system())});
+    deadlines->judged_ms =
+        min_u64(flotilla_time_of_version(deadlines->cluster.reached_ts) + since_ms,
+                clock_wall_ms(clock_system()));
     return CMD_OK;
 }
 
@@ -78,7 +72,7 @@ void import_deadlines_say(const struct import_deadlines *deadlines, const char *
         common_complain_text(
             "import",
             "%s: %" PRIu64 " of %" PRIu64
-            " rows are left out, because their keys have expired; the cluster's time is about %s",
+            " rows are left out, because their keys have expired; the time is about %s",
             name, deadlines->overdue, rows,
             moment_format(flotilla_version_of_time(deadlines->judged_ms)).text);
     if (deadlines->unsupported > 0)

@@ -17,14 +17,6 @@ struct import_deadlines {
     uint64_t unsupported;            /* likewise, because the cluster cannot store deadlines */
 };
 
-struct import_clocks {
-    uint64_t cluster_ms; /* of its versions, which run ahead after an election of placement */
-    uint64_t local_ms;
-};
-
-/* The time up to which deadlines have passed. It is the cluster's, less a margin for how far that
- * may be ahead. This machine's clock only decides within the margin. */
-uint64_t import_deadlines_now_ms(struct import_clocks clocks);
 /* Before each write: takes out the rows that are left out. If there are any, the write gets another
  * request id from `arena`. Returns an exit code, and has said why unless that is CMD_OK. */
 int import_deadlines_prepare(struct import_deadlines *deadlines, struct txn_command *write,

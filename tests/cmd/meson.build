@@ -4,7 +4,7 @@ test_sources = files('commands_test.c', 'common_test.c',
 test_sources += files('row_reader_test.c', 'key_repeats_test.c', 'health_test.c', 'moment_test.c')
 test_sources += files('decimal_test.c', 'progress_test.c', 'top_test.c', 'ledger_import_test.c')
 test_sources += files('options_test.c', 'key_form_test.c')
-test_sources += files('key_prefix_test.c', 'import_deadlines_test.c')
+test_sources += files('key_prefix_test.c')
 test_sources += files('../placement/harness/calls.c', '../placement/harness/group.c',
   '../placement/harness/same_state.c', '../placement/harness/shapes.c')
 # disk_watch_test.c makes up a disk, a clock and the ranges that hear of it.
