@@ -265,8 +265,9 @@ static bool adopt_command(struct lease_call *call, struct buf *error) {
         }
         if (call->request.op == LEASE_HOLD_RESERVE && op->kind == TXN_OP_ADD &&
             txn_op_has_ttl(op)) {
-            buf_printf(error, "an add of a hold cannot have a ttl, because its give-back would "
-                              "outlive the key; leave out the ttl");
+            buf_printf(error,
+                       "an add of a hold cannot have a ttl or keep one, because its give-back "
+                       "would outlive the key; leave that out, and the counter becomes permanent");
             return false;
         }
         op->key = arena_copy(arena, op->key);

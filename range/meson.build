@@ -33,6 +33,7 @@ range_sources = files(
   'disk/walk.c',
   'eraser/eraser.c',
   'eraser/findings.c',
+  'expiring/bars.c',
   'expiring/command.c',
   'expiring/expiring.c',
   'expiring/index.c',

@@ -131,7 +131,7 @@ static enum status check_ttl(const struct part *part, const struct txn_op *op, s
         wrong = "a time to live must be from 1 to 9,000,000,000 seconds";
     else if (op->deadline_ms > 0 &&
              (op->deadline_ms < TXN_DEADLINE_MS_MIN || op->deadline_ms > TXN_DEADLINE_MS_MAX))
-        wrong = "a key can expire in the years 2001 to 3084; give the time in milliseconds since "
+        wrong = "a key can expire from October 2001 to 3083; give the time in milliseconds since "
                 "1970";
     if (!wrong) return STATUS_OK;
     name_part(error, part);

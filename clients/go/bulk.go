@@ -208,7 +208,7 @@ func (p *bulkPiece) add(row Row) error {
 	}
 	deadlineMs := toDeadlineMillis(row.ExpiresAt)
 	if deadlineMs != 0 && (deadlineMs < deadlineMillisMin || deadlineMs > deadlineMillisMax) {
-		return invalid("a key can expire in the years 2001 to 3084, not at %v", row.ExpiresAt)
+		return invalid("a key can expire from October 2001 to 3083, not at %v", row.ExpiresAt)
 	}
 	if p.values == nil {
 		p.values, p.deadlines = map[string][]byte{}, map[string]time.Time{}

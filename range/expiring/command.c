@@ -115,12 +115,14 @@ uint64_t range_expiring_send(struct range_replica *replica, uint64_t steps_max) 
             range_index_remove(replica, key);
             continue;
         }
+        range_index_postpone(replica, key, now_ms + RETRY_MS);
         if (may_name(replica, key)) {
             command.ops[command.op_count++] =
                 (struct txn_op){.kind = TXN_OP_DELETE, .if_due = true, .key = name};
             steps += key->value_bytes / TXN_STEP_BYTES;
+        } else if (is_locked(replica, name)) {
+            range_bars_raise(replica, name);
         }
-        range_index_postpone(replica, key, now_ms + RETRY_MS);
     }
     qsort(command.ops, command.op_count, sizeof(struct txn_op), compare_ops);
     if (command.op_count > 0 &&

@@ -104,11 +104,17 @@ void range_expiring_serve(struct range_worker *worker) {
 
 /* ---- what the range holds ---- */
 
-void range_expiring_spared(struct range_replica *replica, struct slice key,
-                           const struct mvcc_version *newest) {
+static void update(struct range_replica *replica, struct slice key,
+                   const struct mvcc_version *newest) {
     if (replica->leads)
         range_index_update(
             replica, &(struct range_deadline){key, mvcc_deadline_ms(newest), newest->value.len});
+}
+
+void range_expiring_spared(struct range_replica *replica, struct slice key,
+                           const struct mvcc_version *newest) {
+    update(replica, key, newest);
+    if (replica->leads) range_bars_raise(replica, key);
 }
 
 void range_expiring_written(struct range_replica *replica, struct slice key,
@@ -120,7 +126,7 @@ void range_expiring_written(struct range_replica *replica, struct slice key,
     } else if (version->meta.deadline_ms > 0 && replica->leads) {
         metric_add(&metric_range_keys_expired_total, 1);
     }
-    if (replica->range_state.has_deadlines) range_expiring_spared(replica, key, version);
+    if (replica->range_state.has_deadlines) update(replica, key, version);
 }
 
 void range_expiring_imported(struct range_replica *replica, const struct raft_entry *entry) {
@@ -159,5 +165,6 @@ void range_expiring_forget(struct range_replica *replica) {
     list_remove(&own->in_due);
     heap_remove(&replica->worker->expiring->alarms, &own->alarm);
     range_index_clear(replica);
+    range_bars_drop(own, RANGE_NEVER_MS);
     range_expiring_attach(replica);
 }

@@ -33,6 +33,12 @@ void range_expiring_begin(struct range_replica *replica);
 /* It leads no more, or leaves its worker. */
 void range_expiring_forget(struct range_replica *replica);
 
+/* ---- bars.c ---- */
+
+/* Of a step of a transaction: the key for whose expiry it must make way; empty: there is none. */
+struct slice range_expiring_barred_key(struct range_replica *replica,
+                                       const struct txn_command *command);
+
 /* ---- mark.c; struct range_entry_type ---- */
 
 enum status range_no_deadlines_check(struct slice body, struct buf *why) MUST_CHECK;

@@ -101,7 +101,12 @@ void range_index_update(struct range_replica *replica, const struct range_deadli
 }
 
 void range_index_offer(struct range_replica *replica, const struct range_deadline *found) {
-    if (find(replica, found->key)) return;
+    struct range_expiring_key *key = find(replica, found->key);
+    if (key && found->deadline_ms < key->deadline_ms) { /* it was in another range meanwhile */
+        key->deadline_ms = found->deadline_ms;
+        range_index_postpone(replica, key, found->deadline_ms + TXN_DUE_MS);
+    }
+    if (key) return;
     if (found->deadline_ms <= range_index_reach_ms(replica->worker))
         (void)add(replica, found); /* the index has it */
     else
@@ -113,6 +118,12 @@ void range_index_hasten(struct range_replica *replica, const struct range_deadli
     struct range_expiring_key *key = find(replica, met->key);
     if (!key && !range_index_has_room(replica->worker) && range_index_next(replica, 0)) return;
     range_index_postpone(replica, key ? key : add(replica, met), 0);
+}
+
+struct range_expiring_key *range_index_find_due(const struct range_replica *replica,
+                                                struct slice key, uint64_t now_ms) {
+    struct range_expiring_key *known = find(replica, key);
+    return known && known->deadline_ms + TXN_DUE_MS <= now_ms ? known : NULL;
 }
 
 struct range_expiring_key *range_index_next(const struct range_replica *replica, uint64_t now_ms) {

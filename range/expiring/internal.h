@@ -31,6 +31,11 @@ struct range_overdue_waiter {
     uint64_t call_id;
 };
 
+struct range_expiring_bar {
+    struct buf key;
+    uint64_t since_ms;
+};
+
 /* Of a replica. It is empty unless the replica leads. */
 struct range_replica_expiring {
     struct range_replica *replica;
@@ -44,6 +49,8 @@ struct range_replica_expiring {
     bool is_stuck;                 /* the last one has run out of time, or found no room */
     struct range_overdue_waiter *waiters;
     uint32_t waiter_count, waiter_cap;
+    struct range_expiring_bar *bars;
+    uint32_t bar_count, bar_cap;
 
     struct list_node in_searching; /* worker->expiring->searching */
     struct buf search_next;        /* where that goes on */
@@ -91,6 +98,9 @@ void range_index_update(struct range_replica *replica, const struct range_deadli
 void range_index_offer(struct range_replica *replica, const struct range_deadline *found);
 /* A request has met this key, so it is named first. */
 void range_index_hasten(struct range_replica *replica, const struct range_deadline *met);
+/* NULL: the index lacks the key, or that is not due. */
+struct range_expiring_key *range_index_find_due(const struct range_replica *replica,
+                                                struct slice key, uint64_t now_ms);
 /* The key that is to be named next, if it is time for that; else NULL. */
 struct range_expiring_key *range_index_next(const struct range_replica *replica, uint64_t now_ms);
 void range_index_postpone(struct range_replica *replica, struct range_expiring_key *key,
@@ -101,6 +111,13 @@ void range_index_clear(struct range_replica *replica);
 void range_index_schedule(struct range_replica *replica);
 /* When its next search is to begin. */
 uint64_t range_index_search_ms(const struct range_replica_expiring *own);
+
+/* ---- bars.c ---- */
+
+/* A lock has kept the key. If it is due, its deletion is tried again soon. */
+void range_bars_raise(struct range_replica *replica, struct slice key);
+/* Those whose pauses are over; all at RANGE_NEVER_MS. */
+void range_bars_drop(struct range_replica_expiring *own, uint64_t now_ms);
 
 /* ---- command.c ---- */
 

@@ -80,8 +80,6 @@ void range_reservation_make(struct range_pending *pending);
 /* As range_lock_wait_bars; the detail is in the worker's arena. */
 bool range_reservation_bars(const struct range_replica *replica, const struct txn_command *prewrite,
                             struct slice *ret_detail);
-/* The detail for a prewrite that must make way at the key, in the worker's arena. */
-struct slice range_reservation_refusal(const struct range_replica *replica, struct slice key);
 
 /* ---- tables.c ---- */
 

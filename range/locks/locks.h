@@ -49,6 +49,8 @@ void range_lock_wait_await(struct range_pending *pending, const struct range_req
  * with `ret_detail` (borrowed): else shared locks could follow each other for ever. */
 bool range_lock_wait_bars(struct range_replica *replica, const struct txn_command *command,
                           struct slice *ret_detail);
+/* The detail for a prewrite that must make way at the key, in the worker's arena. */
+struct slice range_reservation_refusal(const struct range_replica *replica, struct slice key);
 /* A FINISH is on its way into the log. The one-range writes and the first prewrite that wait for
  * its group share the entry. */
 void range_lock_wait_hand_over(struct range_replica *replica, const struct txn_part *finish);

@@ -6,16 +6,16 @@
  * placement cuts it to what lies between the two clocks. So it is narrow while they agree, and
  * stays so for a while after one of them has gone wrong.
  *
- * It never widens beyond DOUBT_US around placement's clock. That one cannot leap ahead by more,
- * unless most others do (placement/oracle/wall_clock.h). So a node that starts with a wild clock
- * delays no key by more than twice as much. */
+ * It never widens beyond DOUBT_US around placement's clock. That one takes days to get so far
+ * ahead, unless most others do (placement/oracle/wall_clock.h). So a node that starts with a wild
+ * clock delays no key by more than twice as much. */
 #include "range/node/internal.h"
 
 #include "base/numbers.h"
 
 #define US_PER_MS 1000
 #define PPM 1000000U
-#define DOUBT_US INT64_C(600000000)
+#define DOUBT_US INT64_C(3600000000)
 #define WALL_MS_MAX (UINT64_C(1) << 45) /* a clock beyond is broken, and must not overflow sums */
 
 static int64_t offset_us(uint64_t wall_ms, uint64_t now_us) {

@@ -319,6 +319,18 @@ static bool may_defer(const struct range_replica *replica, const struct txn_part
            !has_lock_waits(replica);
 }
 
+/* A prewrite makes way for those that have waited for its keys, or for their expiry. */
+static bool check_way(const struct admission *call, const struct txn_command *step) {
+    const struct slice key = range_expiring_barred_key(call->replica, step);
+    struct slice lock;
+    if (key.len > 0)
+        lock = range_reservation_refusal(call->replica, key);
+    else if (!range_lock_wait_bars(call->replica, step, &lock))
+        return true;
+    range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_LOCKED, lock);
+    return false;
+}
+
 /* What reaches the log is evaluated by every replica, so it is decoded and checked in full here. */
 static void admit_write(struct admission *call) {
     struct slice bytes = call->request.command;
@@ -351,12 +363,7 @@ static void admit_write(struct admission *call) {
         note_stall(call, STALL_OVERLOAD);
         return;
     }
-    struct slice lock;
-    if (command.part && range_lock_wait_bars(call->replica, &command, &lock)) {
-        range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_LOCKED,
-                          lock);
-        return;
-    }
+    if (command.part && !check_way(call, &command)) return;
     /* It may be refused within this turn, and so never be seen waiting. */
     if (range_propose_oracle_wait_us(call->worker) >= RANGE_TIMESTAMP_PATIENCE_US)
         note_stall(call, STALL_TIMESTAMPS);

@@ -32,6 +32,9 @@ bool router_scan_begin(struct router_call *call, const struct router_request *re
 void router_scan_cut(const struct route *route, bool narrowed, struct slice *start,
                      struct slice *end);
 void router_scan_fit(struct router_part *part, const struct route *route);
+/* True: it has dropped too many rows to start over again, and has answered with those that it has.
+ */
+bool router_scan_answer_instead(struct router_call *call);
 /* Drops what it has read, and returns its new part. */
 struct router_part *router_scan_start_over(struct router_call *call);
 /* Answers with what was read so far. False: that is nothing. */

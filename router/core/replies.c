@@ -243,7 +243,7 @@ static void on_again(struct router_part *part) {
         router_part_pause(part, 0);
     } else if (call->op == ROUTER_SCAN && call->ahead.is_question) {
         router_call_fail(call, ROUTER_UNAVAILABLE, SLICE_LITERAL("its scan asks again itself"));
-    } else {
+    } else if (call->op == ROUTER_GET || !router_scan_answer_instead(call)) {
         call->chosen_us = 0;
         call->at = RANGE_AT_NOW;
         call->stale_seen = false;

@@ -15,6 +15,8 @@
 #include "router/core/scan_ahead.h"
 #include "txn/reserved.h"
 
+/* Rows stay in the call's arena when it starts over. */
+#define DROPPED_BYTES_MAX (1U << 20)
 #define READ_AHEAD_PAUSE_US 1000000U
 
 static bool check_bounds(struct router_call *call, const struct router_request *request) {
@@ -58,7 +60,13 @@ bool router_scan_begin(struct router_call *call, const struct router_request *re
     return true;
 }
 
+bool router_scan_answer_instead(struct router_call *call) {
+    return call->dropped_bytes > DROPPED_BYTES_MAX && router_scan_answer_early(call);
+}
+
 struct router_part *router_scan_start_over(struct router_call *call) {
+    call->dropped_bytes += call->row_bytes;
+    if (call->page_us > 0) call->page_due_us = call->router->now_us + call->page_us;
     router_ahead_end(call);
     *(call->reverse ? &call->end : &call->start) = call->from;
     call->ahead.short_pieces = 0;
@@ -215,7 +223,8 @@ bool router_scan_answer_early(struct router_call *call) {
 }
 
 static bool is_page_due(const struct router_call *call) {
-    return call->page_us > 0 && call->router->now_us >= call->begun_us + call->page_us;
+    return call->page_us > 0 &&
+           call->router->now_us >= max_u64(call->begun_us + call->page_us, call->page_due_us);
 }
 
 enum status router_scan_reply(struct router_part *part, const struct range_reply *reply) {

@@ -263,9 +263,11 @@ struct router_call {
     bool per_range, follower;
     uint64_t at; /* READ_AT; RANGE_AT_NOW until the first range has said which that is */
     bool has_chosen_at, has_started_over; /* the first range has said; a later one has refused it */
-    uint64_t chosen_us;  /* when a read's first range has said that; 0: its `at` is not fresh */
-    uint64_t max_age_ms; /* READ_STALE; 0: any */
-    struct arena arena;  /* everything that the call owns */
+    size_t dropped_bytes; /* of the rows that a scan has read before it started over */
+    uint64_t page_due_us; /* once it has started over */
+    uint64_t chosen_us;   /* when a read's first range has said that; 0: its `at` is not fresh */
+    uint64_t max_age_ms;  /* READ_STALE; 0: any */
+    struct arena arena;   /* everything that the call owns */
     size_t charged_bytes;
     bool is_admitted; /* as in its request */
     bool in_reserve;  /* it counts in router.reserve */

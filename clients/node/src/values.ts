@@ -239,7 +239,7 @@ export function toDeadlineMs(expiresAt: Date): number {
   if (Number.isNaN(ms)) throw new Invalid("the Date is invalid");
   if (ms < DEADLINE_MS_MIN || ms > DEADLINE_MS_MAX) {
     throw new Invalid(
-      `a key can expire in the years 2001 to 3084, not at ${expiresAt.toISOString()}`);
+      `a key can expire from October 2001 to 3083, not at ${expiresAt.toISOString()}`);
   }
   return ms;
 }

@@ -256,7 +256,7 @@ def to_deadline_ms(expires_at: datetime.datetime) -> int:
                         "give seconds from now as ttl")
     deadline_ms = -(-since_epoch(expires_at) // MILLISECOND)
     if not DEADLINE_MS_MIN <= deadline_ms <= DEADLINE_MS_MAX:
-        raise Invalid(f"a key can expire in the years 2001 to 3084, not at {expires_at}")
+        raise Invalid(f"a key can expire from October 2001 to 3083, not at {expires_at}")
     return deadline_ms
 
 

@@ -14,8 +14,6 @@
 /* Small, because the cluster has other clients. */
 #define WRITES_MAX 2U
 #define WRITE_KEYS_MAX 1000U
-/* Timestamps run ahead of the time of day after an election of placement, or after a restore. */
-#define OVERDUE_MARGIN_MS 15000U
 
 struct backup_prefix {
     struct backup_restoring *state;
@@ -46,8 +44,7 @@ static uint64_t bytes_of_bases(const struct backup_restoring *state) {
 
 /* A time that has passed, unless both the cluster's clock and this process's are ahead. */
 static uint64_t passed_ms(const struct backup_restoring *state) {
-    const uint64_t cluster_ms = state->cluster_ts >> MVCC_TS_COUNTER_BITS;
-    const uint64_t ms = cluster_ms - min_u64(cluster_ms, OVERDUE_MARGIN_MS);
+    const uint64_t ms = state->cluster_ts >> MVCC_TS_COUNTER_BITS;
     return state->config.wall_ms > 0 ? min_u64(ms, state->config.wall_ms) : ms;
 }
 

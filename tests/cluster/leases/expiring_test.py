@@ -66,20 +66,28 @@ class Expiring(unittest.TestCase):
             self.assertIn(said, error)
 
     def test_a_ttl_needs_no_lease_and_no_room_in_a_write(self) -> None:
-        keys = [f"{'ak'[number % 2]}/session/{number}" for number in range(9000)]
+        keys = [f"{'az'[number % 2]}/session/{number}" for number in range(9000)]
         self.db.write(*(put(key, "v", ttl=100 * DAY_S) for key in keys))
         self.assertEqual(len({row.expires_at for row in self.db.get_many(keys)}), 1)
         self.assertEqual(self.shell("lease", "list", "--json"), "")
 
     def test_a_scan_over_ranges_shows_no_key_that_was_overdue(self) -> None:
-        """Such keys arrive faster than they go, so the scan must start over."""
-        kept = [f"{letter}/scan".encode() for letter in "iks"] + [b"u/scan"]
+        """Its last range has a backlog, so the scan must start over."""
+        kept = [f"{letter}/scan".encode() for letter in "iksu"]
         self.db.write(*(put(key, "v") for key in kept))
-        for reverse in False, True:
-            self.db.write(*(put(f"{letter}/scan/{number}", "v", expires_at=LONG_AGO)
-                            for letter in "iku" for number in range(3000)))
-            rows = self.db.scan(start="i", end="v", reverse=reverse)
-            self.assertEqual(sorted(row.key for row in rows if b"/scan" in row.key), kept)
+        for _ in range(3):
+            self.db.write(*(put(f"v/{number}", "v", expires_at=LONG_AGO) for number in range(9000)),
+                          put("u/scan/late", "v", expires_at=LONG_AGO.replace(year=2021)))
+            rows = self.db.scan(start="i", end="v")
+            self.assertEqual([row.key for row in rows if b"/scan" in row.key], kept)
+
+    def test_a_count_waits_for_a_backlog_in_its_last_range(self) -> None:
+        self.db.put("i/count", "v")
+        before = self.db.count(start="i", end="w")
+        for first in range(0, 45000, 9000):
+            self.db.write(*(put(f"u/count/{number}", "v", expires_at=LONG_AGO)
+                            for number in range(first, first + 9000)))
+        self.assertEqual(self.db.count(start="i", end="w"), before)
 
     def test_a_ttl_goes_with_keys_holds_and_other_leases(self) -> None:
         db = self.db

@@ -261,6 +261,25 @@ Test(range_expiring, a_lock_delays_its_own_key_and_costs_no_entries) {
     cr_assert_not(is_there("h"));
 }
 
+Test(range_expiring, a_key_that_is_due_and_locked_bars_further_locks_for_a_moment) {
+    start();
+    (void)solo_write(write_of(put("h", TTL_MS)));
+    (void)solo_write(solo_lock("h"));
+    solo_run_us((TTL_MS + 300) * MS);
+    SOLO_EXPECT(solo_ask(solo_lock("h")), RANGE_REPLY_LOCKED);
+    (void)solo_write(solo_lock("i"));
+    solo_run_us(300 * MS);
+    (void)solo_write(solo_lock("h")); /* a copy of the prewrite that holds it */
+}
+
+Test(range_expiring, a_search_corrects_an_entry_that_is_too_late) {
+    start();
+    (void)solo_write(write_of(put("h", 100 * TTL_MS)));
+    const struct range_deadline found = {SLICE_LITERAL("h"), now_ms() + TTL_MS};
+    range_index_offer(solo_replica(SOLO_MIDDLE), &found);
+    cr_assert(range_index_next(solo_replica(SOLO_MIDDLE), found.deadline_ms + TXN_DUE_MS));
+}
+
 Test(range_expiring, more_keys_than_the_index_holds_all_go) {
     solo.config.expiring_bytes = 4096;
     start();
