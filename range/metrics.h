@@ -31,6 +31,8 @@
     X(range_update_claims, GAUGE, "claims", "locks for update that are held or waited for")        \
     X(range_update_deadlocks_total, COUNTER, "transactions",                                       \
       "transactions that gave way at a lock for update to avoid a deadlock")                       \
+    X(range_turns_lost_total, COUNTER, "transactions",                                             \
+      "transactions that lost their turn at a key, because they kept it for too long")             \
     X(range_locks, GAUGE, "locks",                                                                 \
       "locks and escrows that transactions hold in this node's replicas")                          \
     X(range_expired_total, COUNTER, "requests", "requests whose deadline passed on this node")     \

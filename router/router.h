@@ -198,6 +198,8 @@ struct router_request {
     /* LINEARIZABLE: each range is read at its own instant. Without it, a SCAN is read as by READ_AT
      * with RANGE_AT_NOW, and a GET is of one moment, which it tells if it lacks rows. */
     bool per_range;
+    /* GET, LINEARIZABLE: the reply has `since_ts` and `until_ts`, or else the `as_of` of now. */
+    bool is_dated;
     /* LINEARIZABLE, which is then read `per_range`, and READ_AT: the nearest replica is asked, and
      * the leader only if that one cannot answer. */
     bool follower;
@@ -280,6 +282,9 @@ struct router_reply {
      * timestamp is shown (the smallest of what the ranges said, each of which shows nothing above
      * its own); 0: no more than that. */
     uint64_t as_of;
+    /* GET, `is_dated`; not 0: the rows hold from `since_ts` to `until_ts`, which is a few seconds
+     * old at most. They also hold until the beginning of the call, if that is later. */
+    uint64_t since_ts, until_ts;
     const struct txn_outcome *outcome; /* WRITE, OK: done or refused */
     bool released;         /* WRITE, OK: the router releases the claims of `claim_age` */
     bool was_in_doubt;     /* WRITE, OK: a `replayed` outcome may be that of this very call */

@@ -31,7 +31,8 @@
     X(HELD_SNAPSHOTS, 11, "held snapshots")                                          \
     X(BATCH_PARTS, 11, "batch gets without a timestamp from placement")              \
     X(CLEARS, 11, "clears and loads of spans")                                       \
-    X(DEADLINES, 11, "kept and absolute deadlines, and counters that expire")
+    X(DEADLINES, 11, "kept and absolute deadlines, and counters that expire")        \
+    X(TURNS, 11, "turns of transactions")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };

@@ -22,7 +22,7 @@ from transact_stores import (COUNTERS, Figures, FlotillaServers, Load, Postgresq
                              Store, Table)
 
 LARGE, SMALL, SHOPS = Table("large", 48_000, 1000), Table("small", 48_000, 100), Table("shop", 60)
-CALLERS = 32
+CALLERS, MANY_CALLERS, RIVALS = 32, 64, 16
 COSTS = {"conflicts_each": "Conflicts", **{name: name.capitalize() for name in COUNTERS},
          "server_cpu_us": "Servers' µs", "generator_cpu_us": "Client's µs"}
 
@@ -39,13 +39,15 @@ class Row:
 ROWS = {row.name: row for row in (
     Row("ycsb-f", "Read a key, and half the time write it (YCSB F)",
         Load(LARGE, "ycsb-f", CALLERS), at_least(0.75, 2)),
-    Row("one-key", "Read a key and write it", Load(SMALL, "one-key", CALLERS)),
-    Row("order", "An order: 13 reads, 11 updates, 11 inserts", Load(SHOPS, "order", CALLERS),
-        at_least(0.65, 1.5)),
+    Row("one-key", "Read a key and write it", Load(SMALL, "one-key", MANY_CALLERS),
+        at_least(1.1, 2)),
+    Row("order", "An order: 13 reads, 11 updates, 11 inserts",
+        Load(SHOPS, "order", MANY_CALLERS), at_least(0.8, 2)),
     Row("two-ranges", "Read two keys and write them, in two ranges",
-        Load(SMALL, "two-ranges", CALLERS), at_least(0.4, 1.5)),
+        Load(SMALL, "two-ranges", MANY_CALLERS), at_least(0.95, 2)),
     Row("python", "The same from Python", Load(SMALL, "two-ranges", CALLERS, in_python=True),
         at_least(0.45, 1.5)),
+    Row("hot-key", f"{RIVALS} callers read and write the same key", Load(SMALL, "hot-key", RIVALS)),
     Row("one-caller", "One caller's median time to read a key and write it",
         Load(SMALL, "one-key", 1), at_most(1, 0.7), "p50_ms"))}
 
@@ -68,6 +70,11 @@ class Result:
         """The first is against PostgreSQL."""
         row = self.row
         made = [self._against("postgresql", row.name, row.text, row.bounds)]
+        if row.name == "hot-key":
+            made += [Figure("hot-key-runs", "… runs for each commit",
+                            1 + self.median("flotilla", "conflicts_each"), at_most(2)),
+                     Figure("hot-key-share", "… commits of the slowest caller, against the fastest",
+                            self.median("flotilla", "slowest_share"), at_least(0.5))]
         if "previous" in self.rounds:
             made.append(self._against("previous", f"{row.name}-previous",
                                       "… against the previous build", Bounds()))

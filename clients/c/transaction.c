@@ -83,9 +83,11 @@ static void anchor_at(struct flotilla_txn *txn, struct slice key) {
 
 /* ---- beginning and ending ---- */
 
-/* `fresh` is the request id unless one is given. Without either it is invalid from the start. */
+/* `fresh` is the request id unless one is given. Without either it is invalid from the start.
+ * `last` is the attempt before this one, or NULL. */
 static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_txn_options *options,
-                                  const char *fresh, uint64_t age) {
+                                  const char *fresh, uint64_t age,
+                                  const struct router_txn_view *last) {
     struct flotilla_txn *txn = MEMORY_NEW(struct flotilla_txn);
     txn->db = db;
     txn->step_timeout_us = options->step_timeout_ms > 0 ? options->step_timeout_ms * UINT64_C(1000)
@@ -102,6 +104,9 @@ static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_txn
         .request_id = fresh_id ? slice_from_text(fresh) : library_slice(options->request_id),
         .age = age,
         .fresh_id = fresh_id,
+        .is_first_attempt = fresh_id && !last,
+        .contended_keys = last ? last->contended_keys : NULL,
+        .contended_count = last ? last->contended_count : 0,
         .idempotency_key = slice_from_buf(&txn->idempotency_key),
         .fingerprint = slice_from_buf(&txn->fingerprint),
         .scope = slice_from_buf(&txn->scope),
@@ -122,7 +127,7 @@ struct flotilla_txn *flotilla_begin(struct flotilla *db,
     struct flotilla_txn_options own = {0};
     const struct library_request_id fresh = library_request_id_new();
     const char *problem = library_copy_sized(&own, sizeof(own), options);
-    struct flotilla_txn *txn = begin(db, &own, problem ? "" : fresh.text, 0);
+    struct flotilla_txn *txn = begin(db, &own, problem ? "" : fresh.text, 0, NULL);
     txn->problem = problem;
     (void)report_step(txn, NULL); /* the first use tells it again */
     return txn;
@@ -283,6 +288,8 @@ struct runs {
     struct flotilla_txn_options options; /* copies, since the program's may be those of a report */
     struct arena arena;
     const char *fresh; /* the request id unless one is given; the first run may anchor it */
+    struct router_txn_view last; /* only its contended keys, in `last_arena` */
+    struct arena last_arena;
     uint32_t conflicts;
     struct buf conflict_text; /* of the last one */
     struct buf conflict_key;  /* of the last one that named a key */
@@ -291,6 +298,16 @@ struct runs {
 
 static void keep_bytes(struct arena *arena, struct flotilla_bytes *bytes) {
     *bytes = library_bytes(arena_copy(arena, library_slice(*bytes)));
+}
+
+static void keep_contended_keys(struct runs *runs, struct router_txn_view view) {
+    if (view.contended_count == 0) return;
+    arena_reset(&runs->last_arena);
+    struct slice *keys = ARENA_NEW_ARRAY(&runs->last_arena, struct slice, view.contended_count);
+    for (uint32_t i = 0; i < view.contended_count; i++)
+        keys[i] = arena_copy(&runs->last_arena, view.contended_keys[i]);
+    runs->last =
+        (struct router_txn_view){.contended_keys = keys, .contended_count = view.contended_count};
 }
 
 /* Of a run that has ended with the last report. */
@@ -341,7 +358,8 @@ run_until_settled(struct flotilla *db, struct runs *runs,
     uint64_t begun_us = now_us(db); /* all attempts are about as old, so none starves */
     uint64_t deadline_us = begun_us + runs->options.timeout_ms * UINT64_C(1000);
     for (uint32_t attempts = 1;; attempts++) {
-        struct flotilla_txn *txn = begin(db, &runs->options, runs->fresh, begun_us + attempts);
+        struct flotilla_txn *txn = begin(db, &runs->options, runs->fresh, begun_us + attempts,
+                                         attempts > 1 ? &runs->last : NULL);
         /* Under an idempotency key, nobody sees the id, and each run has its own anchor. */
         txn->id_is_fixed = attempts > 1 && txn->idempotency_key.len == 0;
         (void)report_step(txn, NULL); /* the first use tells it again */
@@ -349,6 +367,7 @@ run_until_settled(struct flotilla *db, struct runs *runs,
         code = code == FLOTILLA_OK ? flotilla_commit(txn) : after_failed_body(txn, code);
         const struct slice id = router_txn_view(txn->txn).request_id;
         if (attempts == 1 && id.len > 0) runs->fresh = arena_copy_text(&runs->arena, id);
+        keep_contended_keys(runs, router_txn_view(txn->txn));
         flotilla_txn_free(txn);
         db->reports.last.attempts = attempts;
         if (code == db->reports.code) note_failure(runs, &db->reports);
@@ -379,6 +398,7 @@ enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_o
         code = explain(db, &runs);
     buf_done(&runs.conflict_text);
     buf_done(&runs.conflict_key);
+    arena_done(&runs.last_arena);
     arena_done(&runs.arena);
     return code;
 }

@@ -2,9 +2,9 @@
 // call are the attempts of one write, and they keep these invariants:
 //
 //  1. All runs have the same request id or idempotency key, and only one runs at a time. The
-//     cluster keeps a record under that name, so at most one of them commits. The client's own
-//     id is made before the first step is sent. It begins with that run's first key, so that the
-//     record lies among the transaction's keys.
+//     cluster keeps a record under that name, so at most one of them commits. The call's own
+//     id is known before the first commit is sent. It begins with that run's first key, so that
+//     the record lies among the transaction's keys.
 //  2. Only a commit can be in doubt. A run that fails at any other step has written nothing.
 //  3. Under a request id, the function does not run again while a commit is in doubt. So if the
 //     client has made the id up, the function's last run is the one that commits.
@@ -96,11 +96,12 @@ type runs struct {
 	last     *Txn              // the newest run
 	answer   *kv.WriteResponse // a commit or a refusal
 	// gaveUp is the function's error or errLeaseEnded. The cluster keeps no record of either.
-	gaveUp      error
-	failed      *failure // of the newest run
-	conflict    *failure // the last one
-	contendedAt int      // the count of pauses when a run last had a conflict, or met its deadline
-	conflictKey []byte   // of the last one that named a key
+	gaveUp        error
+	failed        *failure // of the newest run
+	conflict      *failure // the last one
+	contendedAt   int      // the count of pauses when a run last had a conflict, or met its deadline
+	conflictKey   []byte   // of the last one that named a key
+	contendedKeys [][]byte // as the last one has told
 }
 
 // run makes one attempt. It returns nil once it has set r.answer or r.gaveUp to the call's result.
@@ -185,11 +186,20 @@ func (r *runs) explain(err error) error {
 	return &ConflictError{Key: string(r.conflictKey), cause: f}
 }
 
-// fixRequestID makes up the call's request id, unless it has one or needs none (invariant 1).
-func (r *runs) fixRequestID(firstKey []byte) {
-	if r.ownsID && r.write.RequestId == nil {
-		r.write.RequestId = requestIDNear(firstKey)
-		r.anchor = r.write.RequestId
+func (r *runs) lacksID() bool { return r.ownsID && r.write.RequestId == nil }
+
+func (r *runs) setID(id []byte) {
+	r.write.RequestId = id
+	r.anchor = id
+}
+
+// noteAnswer keeps what later runs need.
+func (r *runs) noteAnswer(answer *kv.TransactResponse) {
+	if r.lacksID() && len(answer.GetRequestId()) > 0 {
+		r.setID(answer.RequestId)
+	}
+	if outcome := answer.GetOutcome(); outcome.GetState() == kv.Outcome_CONFLICT {
+		r.contendedKeys = outcome.ContendedKeys
 	}
 }
 
@@ -203,6 +213,7 @@ func (r *runs) begin() *kv.TransactRequest {
 		Fingerprint:    r.write.GetFingerprint(),
 		SameSteps:      r.write.GetSameSteps(),
 		ReadOnly:       r.write == nil,
+		ContendedKeys:  r.contendedKeys,
 		TimeoutUs:      uint64(timeout.Microseconds()),
 		StepTimeoutUs:  uint64(timeout.Microseconds()),
 	}

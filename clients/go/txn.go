@@ -272,13 +272,11 @@ func (t *Txn) fail(f *failure) *failure {
 }
 
 // send sends the buffered writes and then a read or the commit, whose answer it leaves in t.answer.
-// If this is the call's first step, its own request id begins with the key. Once the run has
-// failed, it sends nothing more. The caller holds t.mu.
+// Once the run has failed, it sends nothing more. The caller holds t.mu.
 func (t *Txn) send(ctx context.Context, last *kv.TransactRequest, key []byte) *failure {
 	if t.failure != nil {
 		return t.failure
 	}
-	t.runs.fixRequestID(key)
 	if t.carrier == nil {
 		t.firstKey = key
 	}
@@ -321,16 +319,22 @@ func checkParts(writes []*kv.TransactRequest, last *kv.TransactRequest) *failure
 
 // sendSteps sends at least one step, behind `begin` if they are the first. The caller holds t.mu.
 func (t *Txn) sendSteps(ctx context.Context, steps []*kv.TransactRequest) (f *failure) {
+	last := steps[len(steps)-1]
 	if t.carrier == nil {
 		t.carrier, f = t.openCarrier()
+		// A server that makes the id knows that no run came before, and so reads faster.
+		_, isStream := t.carrier.(streamCarrier)
+		if t.runs.lacksID() && (isStream || last.GetCommit() != nil) {
+			t.runs.setID(requestIDNear(t.firstKey))
+		}
 		steps = append([]*kv.TransactRequest{t.runs.begin()}, steps...)
 	}
-	last := steps[len(steps)-1]
 	t.locks = t.locks || last.ForUpdate || last.Lock
 	for f == nil && len(steps) > 0 {
 		var sent int
 		sent, t.answer, f = t.carrier.exchange(ctx, steps, t.silenceMax())
 		steps = steps[sent:]
+		t.runs.noteAnswer(t.answer)
 		if len(steps) == 0 && last.GetCommit() != nil {
 			return failureOfCommit(t.answer, f)
 		}

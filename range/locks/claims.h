@@ -13,7 +13,7 @@ struct claim {
     uint64_t age, since_us, expires_us;
     uint64_t granted_us; /* if it is granted */
     bool granted;        /* its turn has come, and its transaction was told */
-    bool blocked, for_write;
+    bool blocked, for_write, is_turn;
     bool holds_others;               /* as its last ACQUIRE has said */
     struct slice request_id, client; /* both in `bytes`; the client may be empty */
     struct slice start, end;         /* of an interval, likewise; those of a key are empty */

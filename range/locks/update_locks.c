@@ -167,7 +167,10 @@ static struct claim *touch(struct range_replica *replica, struct slice key,
     if (!claim && adds && has_room_for(replica->worker->store, queue, asked))
         claim = add_claim(replica, key, request);
     if (!claim) return NULL;
-    if (asked->action == RANGE_CLAIM_ACQUIRE) claim->holds_others = asked->holds_others;
+    if (asked->action == RANGE_CLAIM_ACQUIRE) {
+        claim->holds_others = asked->holds_others;
+        claim->is_turn = asked->is_turn;
+    }
     const bool has_gone_on = claim_is_of_interval(claim) && asked->action == RANGE_CLAIM_RENEW;
     if (has_gone_on || !obstacle_of(replica, claim)) grant(replica, claim);
     claim->expires_us = replica->worker->now_us + RANGE_CLAIM_TTL_US;
@@ -285,11 +288,22 @@ static bool keeps_writes_out(const struct range_replica *replica, struct slice k
     return queue && excludes_writes(holder_of(queue));
 }
 
+static void end_long_turn(struct range_replica *replica, struct slice key) {
+    const struct txn_wait_queue *queue = txn_wait_find(&replica->lock_waits->claims, key);
+    struct claim *holder = queue ? holder_of(queue) : NULL;
+    if (!holder || !holder->is_turn || !holder->granted ||
+        replica->worker->now_us < holder->granted_us + RANGE_CLAIM_TURN_US)
+        return;
+    metric_add(&metric_range_turns_lost_total, 1);
+    remove_claim(replica, holder);
+}
+
 static void wake(struct range_replica *replica) {
     LIST_FOR_EACH_SAFE (link, &replica->lock_waits->behind_claims.requests) {
         struct range_pending *pending = range_pending_of(link);
         const struct txn_lock met = range_pending_awaited(pending);
         bool claims = pending->state == RANGE_PENDING_CLAIM;
+        if (met.age != AGE_OF_INTERVALS) end_long_turn(replica, met.key);
         struct claim *next = claims ? find_turn(pending, &met) : NULL;
         if (!claims && !keeps_writes_out(replica, met.key)) {
             write_again(pending);
@@ -335,7 +349,9 @@ static void acquire(struct range_pending *pending, const struct range_request *r
         const struct claim *claim =
             touch(pending->replica, request->keys[pending->position], request);
         if (claim && claim->granted) continue;
-        if (claim)
+        if (claim && request->claim->only_tries)
+            answer(pending, RANGE_CLAIM_WAITING);
+        else if (claim)
             wait_or_give_way(pending, claim, request->claim->holds_others);
         else
             range_pending_refuse(pending, RANGE_REPLY_BUSY);
@@ -391,7 +407,8 @@ static const struct claim *find_obstacle(const struct range_replica *replica,
 
 uint64_t range_update_locks_held_since_us(const struct range_replica *replica, struct slice key) {
     const struct txn_wait_queue *queue = txn_wait_find(&replica->lock_waits->claims, key);
-    return queue && excludes_writes(holder_of(queue)) ? holder_of(queue)->granted_us : UINT64_MAX;
+    const struct claim *holder = queue ? holder_of(queue) : NULL;
+    return holder && excludes_writes(holder) && !holder->is_turn ? holder->granted_us : UINT64_MAX;
 }
 
 void range_update_locks_write(struct range_pending *pending, const struct txn_command *command) {

@@ -8,6 +8,7 @@
 
 #define RANGE_CLAIM_TTL_US 3000000u
 #define RANGE_CLAIM_RENEW_US 500000u
+#define RANGE_CLAIM_TURN_US 500000U
 #define RANGE_CLAIM_KEYS_MAX 256u /* of one request to a range */
 
 /* All but RELEASE begin the time to live anew. */
@@ -34,8 +35,11 @@ struct range_claim {
     bool holds_others; /* ACQUIRE: so somebody may be waiting for it */
     bool for_write;    /* a router's, for a write that waits: it keeps out claims, but no writes */
     bool then_read;    /* ACQUIRE, to a router alone (router/claims/shortcuts.h) */
-    int32_t priority;  /* the higher one goes first */
-    uint64_t age;      /* the smaller one is older; with the id it names an attempt */
+    /* ACQUIRE of keys; at most one of these two. Since cluster version 11. */
+    bool is_turn;     /* it is lost RANGE_CLAIM_TURN_US after its grant, if anybody waits */
+    bool only_tries;  /* it is answered at once */
+    int32_t priority; /* the higher one goes first */
+    uint64_t age;     /* the smaller one is older; with the id it names an attempt */
     struct slice request_id;
     /* Not empty: each key stands for the interval from there to this end. Such a claim keeps out
      * only those of its own kind (range/locks/interval_claims.c). Since cluster version 11. */
@@ -46,7 +50,9 @@ struct range_claim {
 
 static inline bool range_claim_is_sound(const struct range_claim *claim) {
     enum range_claim_action last = claim->sleepers > 0 ? RANGE_CLAIM_AWAIT : RANGE_CLAIM_RELEASE;
-    return claim->action >= RANGE_CLAIM_ACQUIRE && claim->action <= last &&
+    const bool acquires_keys = claim->action == RANGE_CLAIM_ACQUIRE && claim->end.len == 0;
+    return claim->is_turn + claim->only_tries <= acquires_keys &&
+           claim->action >= RANGE_CLAIM_ACQUIRE && claim->action <= last &&
            claim->request_id.len > 0 && claim->request_id.len <= TXN_REQUEST_ID_BYTES_MAX &&
            claim->end.len <= (claim->for_write ? 0 : TXN_KEY_BYTES_MAX);
 }

@@ -86,7 +86,9 @@ enum claim_flag {
     CLAIM_HOLDS_OTHERS = 1,
     CLAIM_FOR_WRITE = 2,
     CLAIM_HAS_SLEEPERS = 4,
-    CLAIM_HAS_END = 8
+    CLAIM_HAS_END = 8,
+    CLAIM_IS_TURN = 16,
+    CLAIM_ONLY_TRIES = 32,
 };
 
 static void encode_claim(struct buf *frame, const struct range_claim *claim) {
@@ -95,7 +97,9 @@ static void encode_claim(struct buf *frame, const struct range_claim *claim) {
     encode_u8(frame, (uint8_t)((claim->holds_others ? CLAIM_HOLDS_OTHERS : 0) |
                                (claim->for_write ? CLAIM_FOR_WRITE : 0) |
                                (claim->sleepers > 0 ? CLAIM_HAS_SLEEPERS : 0) |
-                               (claim->end.len > 0 ? CLAIM_HAS_END : 0)));
+                               (claim->end.len > 0 ? CLAIM_HAS_END : 0) |
+                               (claim->is_turn ? CLAIM_IS_TURN : 0) |
+                               (claim->only_tries ? CLAIM_ONLY_TRIES : 0)));
     encode_zigzag(frame, claim->priority);
     encode_varint(frame, claim->age);
     encode_bytes(frame, claim->request_id);
@@ -256,6 +260,9 @@ static const struct range_claim *decode_claim(struct decoder *in, struct arena *
     int64_t priority = decode_zigzag(in);
     claim->holds_others = flags & CLAIM_HOLDS_OTHERS;
     claim->for_write = flags & CLAIM_FOR_WRITE;
+    claim->is_turn = flags & CLAIM_IS_TURN;
+    claim->only_tries = flags & CLAIM_ONLY_TRIES;
+    flags &= (uint8_t) ~(CLAIM_IS_TURN | CLAIM_ONLY_TRIES);
     claim->priority = (int32_t)priority;
     claim->age = decode_varint(in);
     claim->request_id = decode_bytes(in);

@@ -29,6 +29,14 @@ struct router_lock_set {
     uint64_t in_line_until_us;
 };
 
+/* So many of the first keys are held, by an answer to ACQUIRE that is OK and has no values. */
+static inline uint32_t router_claims_held(const struct router_reply *reply) {
+    uint32_t held = 0;
+    while (held < reply->row_count && reply->rows[held].version == RANGE_CLAIM_HELD)
+        held++;
+    return held;
+}
+
 /* Copies into the arena, which must last as long as the set. False: more than a write may have. */
 bool router_lock_set_want(struct router_lock_set *set, struct arena *arena, struct slice key);
 /* ACQUIRE: for the next keys that are wanted. RELEASE: for all. Else for those that are held. */

@@ -122,9 +122,7 @@ static void go_on(struct shortcut *shortcut) {
 static void on_acquired(void *ctx, const struct router_reply *reply) {
     struct shortcut *shortcut = ctx;
     uint32_t count = reply->code == ROUTER_OK ? reply->row_count : 0;
-    uint32_t granted = 0;
-    while (granted < count && reply->rows[granted].version == RANGE_CLAIM_HELD)
-        granted++;
+    const uint32_t granted = count > 0 ? router_claims_held(reply) : 0;
     if (shortcut->held == 0) shorten_deadline(shortcut);
     shortcut->held += granted;
     if (shortcut->held == 0)

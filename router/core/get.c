@@ -38,6 +38,10 @@ static bool check_keys(struct router_call *call, const struct router_request *re
             buf_printf(&error, "key %u is out of order; locks are acquired in ascending order", i);
         }
     }
+    const bool takes_turn =
+        request->claim && (request->claim->is_turn || request->claim->only_tries);
+    if (error.len == 0 && takes_turn && !router_has(call->router, FEATURE_TURNS))
+        buf_printf(&error, "turns need cluster version %u", feature_version(FEATURE_TURNS));
     bool sound = error.len == 0;
     if (!sound) router_call_fail(call, ROUTER_INVALID, slice_from_buf(&error));
     buf_done(&error);
@@ -93,6 +97,7 @@ bool router_get_begin(struct router_call *call, const struct router_request *req
     for (uint32_t i = 0; i < count; i++)
         call->keys[i] = arena_copy(&call->arena, request->keys[i]);
     want_all(call);
+    if (request->is_dated) router_get_parts_date(call);
     return true;
 }
 
@@ -226,11 +231,9 @@ static void start_as_snapshot(struct router_call *call) {
 }
 
 static void answer(struct router_call *call) {
-    const bool has_moment = call->parting.state == ROUTER_PARTS_NONE;
-    router_call_finish(call, &(struct router_reply){.code = ROUTER_OK,
-                                                    .row_count = call->wanted,
-                                                    .rows = call->rows,
-                                                    .as_of = has_moment ? call->as_of : 0});
+    struct router_reply reply = {.code = ROUTER_OK, .row_count = call->wanted, .rows = call->rows};
+    router_get_parts_tell(call, &reply);
+    router_call_finish(call, &reply);
 }
 
 enum status router_get_reply(struct router_part *part, const struct range_reply *reply) {

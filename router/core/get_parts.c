@@ -7,9 +7,13 @@
  * part shows.
  *
  * The moment may be old, and other ranges may have later writes that the client knows of. So it is
- * told to nobody, and a get that cannot be answered whole begins again as a snapshot. */
+ * told only to a transaction, which minds that (interactive/floating.h), and a get that cannot be
+ * answered whole begins again as a snapshot. */
 #include "base/numbers.h"
 #include "router/core/operations.h"
+
+/* An idle node knows no recent timestamp, and a guard since an old one may be too old. */
+#define FLOOR_AGE_US 2000000U
 
 bool router_get_parts_begin(struct router_call *call) {
     if (call->read_mode != RANGE_READ_LINEARIZABLE || call->per_range || !call->narrowed ||
@@ -21,12 +25,39 @@ bool router_get_parts_begin(struct router_call *call) {
     return true;
 }
 
+void router_get_parts_note_snapshot(const struct router_call *call) {
+    call->router->snapshot_ts = call->at;
+    call->router->snapshot_us = call->router->now_us;
+}
+
+void router_get_parts_date(struct router_call *call) {
+    const struct router *router = call->router;
+    if (router->snapshot_ts == 0 || router->now_us > router->snapshot_us + FLOOR_AGE_US ||
+        router->now_us < router->standby_until_us || !router_get_parts_begin(call)) {
+        (void)router_call_make_snapshot(call); /* its mode tells */
+        return;
+    }
+    call->parting.is_dated = true;
+    call->parting.floor_ts = router->snapshot_ts;
+}
+
+void router_get_parts_tell(const struct router_call *call, struct router_reply *reply) {
+    const struct router_parting *parting = &call->parting;
+    if (parting->state == ROUTER_PARTS_NONE) reply->as_of = call->as_of;
+    if (parting->state == ROUTER_PARTS_NONE || !parting->is_dated) return;
+    uint64_t until_ts = UINT64_MAX;
+    for (uint32_t i = 0; i < call->key_count; i++)
+        until_ts = min_u64(until_ts, parting->until_ts[i]);
+    reply->since_ts = parting->since_ts;
+    reply->until_ts = max_u64(until_ts, parting->since_ts);
+}
+
 void router_get_parts_note(const struct router_part *part, const struct range_reply *reply) {
     struct router_parting *parting = &part->call->parting;
     if (parting->state != ROUTER_PARTS_NEWEST) return;
     parting->since_ts = max_u64(parting->since_ts, reply->since_ts);
     for (uint32_t i = 0; i < reply->row_count; i++)
-        parting->until_ts[part->first + i] = reply->as_of;
+        parting->until_ts[part->first + i] = max_u64(reply->as_of, parting->floor_ts);
 }
 
 static bool lags(const struct router_call *call, uint32_t position) {

@@ -21,6 +21,12 @@ enum status router_get_reply(struct router_part *part, const struct range_reply 
 
 /* The get turns out to need several ranges. False: it needs a snapshot for that, or none. */
 bool router_get_parts_begin(struct router_call *call);
+/* The call's first range has made its timestamp. */
+void router_get_parts_note_snapshot(const struct router_call *call);
+/* Of a new get that `is_dated`. It may become a snapshot instead. */
+void router_get_parts_date(struct router_call *call);
+/* Sets the timestamps of a get's answer. */
+void router_get_parts_tell(const struct router_call *call, struct router_reply *reply);
 void router_get_parts_note(const struct router_part *part, const struct range_reply *reply);
 /* Of a get that has all its rows: whether they are of one moment. If not, the second asks for those
  * that may not be, once the get has no part left. */

@@ -30,6 +30,7 @@ static enum status on_ok(struct router_part *part, const struct range_reply *rep
         call->has_chosen_at = true;
         call->chosen_us = call->router->now_us;
         if (call->op == ROUTER_GET) router_get_release(call);
+        router_get_parts_note_snapshot(call);
     }
     router_overload_served(part);
     switch (call->op) {

@@ -245,6 +245,8 @@ struct router_admittance {
 /* Of a get whose ranges are read without a common timestamp (get_parts.c). */
 struct router_parting {
     enum { ROUTER_PARTS_NONE, ROUTER_PARTS_NEWEST, ROUTER_PARTS_CATCHING_UP } state;
+    bool is_dated;
+    uint64_t floor_ts;  /* was issued before the call */
     uint64_t since_ts;  /* no row that is answered has changed later */
     uint64_t *until_ts; /* by position in `order`: that row has not changed up to here */
 };
@@ -355,7 +357,8 @@ struct router {
     uint64_t next_attempt_id;
     /* A Lamport clock for ages: it counts writes, and follows the timestamps in their answers. */
     uint64_t logical_ts;
-    uint64_t routes_made; /* for their serials */
+    uint64_t snapshot_ts, snapshot_us; /* the last timestamp that was made for a read, and when */
+    uint64_t routes_made;              /* for their serials */
     uint32_t cluster_version;
     struct range_unfit_nodes unfit; /* as placement last said */
     uint64_t near_node;             /* 0: none */

@@ -2,7 +2,9 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "router/interactive/floating.h"
 #include "router/interactive/reads.h"
+#include "router/interactive/turns.h"
 #include "router/reply_text.h"
 #include "txn/locks/fence.h"
 #include "txn/reserved.h"
@@ -31,6 +33,8 @@ static void describe_conflict(struct router_txn *txn, const struct txn_outcome *
         txn->outcome.key = arena_copy(&txn->arena, outcome->detail);
     else if (guard->end.len > 0)
         why = "it, or a key in an interval that starts at it, was written after the snapshot";
+    if (outcome->result == TXN_REFUSED_GUARD && bytesmap_get(&txn->writes.by_key, txn->outcome.key))
+        router_txn_note_contended(txn, txn->outcome.key);
     buf_printf(text, "conflict at key %s: %s; %s", log_bytes(txn->outcome.key), why, again);
 }
 
@@ -246,8 +250,10 @@ static void send_commit(struct router_txn *txn) {
         txn->commit_done(txn->ctx, &txn->outcome);
         return;
     }
+    router_txn_end_turns(txn);
     /* A leader cannot tell by a scope whose locks these are. */
-    const bool names_locks = txn->has_shortcuts || txn->intervals.count > 0 ||
+    const bool names_locks = txn->has_shortcuts || txn->locks_for_turns ||
+                             txn->intervals.count > 0 ||
                              (txn->once.scope.len > 0 && txn->locks.held > 0);
     const struct router_request request = {
         .op = ROUTER_WRITE,
@@ -264,11 +270,23 @@ static void lock_writes(struct router_txn *txn) {
         if (write->op.kind != TXN_OP_CLEAR) router_txn_want_lock(txn, write->op.key);
 }
 
-void router_txn_commit(struct router_txn *txn, router_txn_done_fn *done, void *ctx) {
+static void commit_fixed(struct router_txn *txn, const struct router_reply *failure) {
+    if (failure && router_txn_goes_on(txn))
+        router_txn_end(txn, router_txn_state_of_failure(failure->code), failure->text);
     if (router_txn_goes_on(txn) && !needs_anchor(txn)) end_committed(txn, txn->start_ts);
-    if (txn->locks.held > 0 && txn->intervals.count == 0) lock_writes(txn);
-    txn->commit_done = done;
-    txn->ctx = ctx;
+    if (txn->turns.held > 0 && txn->locks.held == 0) txn->locks_for_turns = txn->writes.count > 0;
+    if ((txn->locks.held > 0 || txn->locks_for_turns) && txn->intervals.count == 0)
+        lock_writes(txn);
     txn->after_locks = send_commit;
     router_txn_acquire(txn);
+}
+
+/* One that only reads takes effect at its snapshot, which its caller is told. */
+void router_txn_commit(struct router_txn *txn, router_txn_done_fn *done, void *ctx) {
+    txn->commit_done = done;
+    txn->ctx = ctx;
+    if (router_txn_goes_on(txn) && !is_validated(txn) && !router_txn_has_key(txn))
+        router_txn_fix_snapshot(txn, commit_fixed);
+    else
+        commit_fixed(txn, NULL);
 }

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "router/interactive/state.h"
+#include "router/interactive/turns.h"
 #include "txn/reserved.h"
 
 /* What a lease's marker or attachment takes in a command at most, apart from the user's key. */
@@ -16,7 +16,8 @@
 
 _Static_assert(ROUTER_ONCE_KEY_BYTES_MAX == 256 && ROUTER_ONCE_FINGERPRINT_BYTES_MAX == 1024 &&
                    TXN_REQUEST_ID_BYTES_MAX == 64 && ROUTER_TXN_TIMEOUT_US_MAX == 5 * 60000000 &&
-                   ROUTER_HOLD_ENDS_MAX == 16 && TXN_KEY_BYTES_MAX == 4096,
+                   ROUTER_HOLD_ENDS_MAX == 16 && TXN_KEY_BYTES_MAX == 4096 &&
+                   ROUTER_TXN_CONTENDED_KEYS_MAX == 16,
                "texts of this file name the limits");
 
 /* ---- life ---- */
@@ -42,6 +43,12 @@ static const char *check_options(const struct router_txn_options *options) {
     if (options->scope.len > 0 && options->idempotency_key.len == 0)
         return "a scope belongs to an idempotency key; give one";
     if (options->scope.len > TXN_KEY_BYTES_MAX) return "a scope is a key, and has 1 to 4096 bytes";
+    if (options->contended_count > ROUTER_TXN_CONTENDED_KEYS_MAX)
+        return "a transaction has at most 16 contended keys; give those of the last outcome";
+    for (uint32_t i = 0; i < options->contended_count; i++)
+        if (options->contended_keys[i].len == 0 ||
+            options->contended_keys[i].len > TXN_KEY_BYTES_MAX)
+            return "a contended key has 1 to 4096 bytes; give those of the last outcome";
     return NULL;
 }
 
@@ -73,6 +80,12 @@ struct router_txn *router_txn_new(const struct router_port *port,
     txn->deadline_us = port->now_us(port->ctx) + (wrong ? 0 : own->timeout_us);
     txn->locks.claim = (struct range_claim){
         .request_id = own->request_id, .priority = router_txn_claim_priority(txn), .age = own->age};
+    /* The attempts of one scope share a request id, and compare their snapshots with its record. */
+    txn->floating.is_allowed =
+        own->is_first_attempt && !own->read_only && !own->snapshot_isolation && own->scope.len == 0;
+    for (uint32_t i = 0; !wrong && i < options->contended_count; i++)
+        router_txn_note_contended(txn, options->contended_keys[i]);
+    own->contended_keys = NULL;
     if (wrong) router_txn_end(txn, ROUTER_TXN_INVALID, slice_from_text(wrong));
     return txn;
 }
@@ -116,6 +129,7 @@ void router_txn_free(struct router_txn *txn) {
         txn->call = CALL_ABANDONED;
     else
         memory_free(txn);
+    router_txn_end_turns(&last);
     router_interval_set_release(&last.intervals, &last.port, last.locks.claim);
     router_lock_set_release(&last.locks, &last.port);
     arena_done(&last.arena);
@@ -127,7 +141,9 @@ struct router_txn_view router_txn_view(const struct router_txn *txn) {
         .outcome = txn->outcome,
         .request_id = request_id,
         .anchor = request_id,
-        .start_ts = txn->start_ts,
+        .start_ts = router_txn_floats(txn) ? 0 : txn->start_ts,
+        .contended_keys = txn->contended,
+        .contended_count = txn->contended_count,
         .deadline_us = txn->deadline_us,
         .savepoint = txn->writes.serial,
         .memory_bytes = sizeof(*txn) + txn->arena.used_bytes + txn->call_arena.used_bytes +

@@ -1,7 +1,7 @@
 /* Interactive transactions, by optimistic concurrency control (Kung and Robinson, 1981) as in
  * FoundationDB. Reads see one snapshot and the transaction's own writes. Writes are buffered. The
  * commit is one write, guarded by "what was read is unchanged". Before it the cluster holds nothing
- * for a transaction but the locks for update that it asks for. The promises are in
+ * for a transaction but its turns, and the locks for update that it asks for. The promises are in
  * docs/transactions.md.
  *
  * Deterministic: requests and time go through a port, behind which is a router or a client of one.
@@ -18,6 +18,7 @@
 #define ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT 5000000u
 /* The version of a row that the transaction itself has written. */
 #define ROUTER_TXN_OWN_VERSION UINT64_MAX
+#define ROUTER_TXN_CONTENDED_KEYS_MAX 16U
 
 struct router_txn;
 
@@ -26,6 +27,11 @@ struct router_txn_options {
      * a key it is their anchor. */
     struct slice request_id;
     bool fresh_id; /* no other attempt may commit: one without writes need not ask the anchor */
+    /* Nothing was ever sent under its request id, so its gets need no timestamp (floating.h). */
+    bool is_first_attempt;
+    /* Copied; as the view of the last attempt has them. It waits for their turns (turns.h). */
+    const struct slice *contended_keys;
+    uint32_t contended_count;
     /* Copied; needs `fresh_id`. Of the transactions and writes under one key, the first that
      * commits or is refused decides (struct router_once). */
     struct slice idempotency_key;
@@ -84,7 +90,10 @@ struct router_txn_view {
     /* Both are empty under an idempotency key, which only a repeat settles. */
     struct slice request_id;
     struct slice anchor; /* both are final once a step was sent */
-    uint64_t start_ts;   /* 0: nothing was read yet */
+    uint64_t start_ts;   /* of its snapshot; 0: it has none yet, or that floats */
+    /* For the next attempt: keys that it writes, and on which it or an earlier one has lost. */
+    const struct slice *contended_keys;
+    uint32_t contended_count;
     uint64_t deadline_us;
     uint64_t savepoint; /* names the present for router_txn_roll_back_to */
     size_t memory_bytes;

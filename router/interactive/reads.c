@@ -4,6 +4,8 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/numbers.h"
+#include "router/interactive/floating.h"
+#include "router/interactive/turns.h"
 
 #define DEADLOCK "its holder is waiting too, which may be a deadlock; "
 /* The holder of a key may be waiting at the fence of a locked interval. So a transaction that has
@@ -135,6 +137,40 @@ static void send_read(struct router_txn *txn) {
     router_txn_submit(txn, txn->read, on_read);
 }
 
+static void read_snapshot(struct router_txn *txn, const struct router_reply *failure) {
+    if (failure) {
+        take_read(txn, failure);
+        return;
+    }
+    txn->read.at = txn->start_ts > 0 ? txn->start_ts : RANGE_AT_NOW;
+    send_read(txn);
+}
+
+/* The router may have taken a snapshot after all, and that of release 0.7.0 refuses to date. */
+static void on_dated(void *ctx, const struct router_reply *stored) {
+    struct router_txn *txn = ctx;
+    if (!router_txn_take_answer(txn)) return;
+    const bool is_refused = stored->code == ROUTER_INVALID;
+    const bool is_snapshot = stored->as_of > 0 && !router_txn_floats(txn);
+    if (is_refused || (stored->code == ROUTER_OK && !is_snapshot && !router_txn_float(txn, stored)))
+        router_txn_fix_snapshot(txn, read_snapshot);
+    else
+        take_read(txn, stored);
+}
+
+static void read_unlocked(struct router_txn *txn) {
+    if (router_txn_may_float(txn))
+        router_txn_submit(txn,
+                          (struct router_request){.op = ROUTER_GET,
+                                                  .is_dated = true,
+                                                  .key_count = txn->read.key_count,
+                                                  .keys = txn->read.keys,
+                                                  .with_meta = txn->read.with_meta},
+                          on_dated);
+    else
+        router_txn_fix_snapshot(txn, read_snapshot);
+}
+
 static void keep_request(struct router_txn *txn, const struct router_request *request) {
     struct arena *arena = &txn->call_arena;
     struct slice *keys = ARENA_NEW_ARRAY(arena, struct slice, (size_t)request->key_count + 1);
@@ -147,7 +183,8 @@ static void keep_request(struct router_txn *txn, const struct router_request *re
     txn->read.end = arena_copy(arena, request->end);
     txn->read.read_mode = RANGE_READ_AT;
     txn->read.max_age_ms = 0;
-    txn->read.at = txn->start_ts > 0 ? txn->start_ts : RANGE_AT_NOW;
+    txn->read.deadline_us = 0;
+    txn->read.is_dated = false;
     router_txn_choose_writes(txn);
 }
 
@@ -165,7 +202,7 @@ static void begin_read(struct router_txn *txn, const struct router_request *requ
     txn->read_kind = kind;
     txn->read_done = done;
     txn->ctx = ctx;
-    send_read(txn);
+    router_txn_take_turns(txn, read_unlocked);
 }
 
 void router_txn_read(struct router_txn *txn, const struct router_request *request, bool for_update,
@@ -240,10 +277,15 @@ static bool has_values(const struct router_txn *txn, const struct router_reply *
 }
 
 void router_txn_acquire(struct router_txn *txn) {
-    if (txn->locks.held == txn->locks.count)
+    if (txn->locks.held == txn->locks.count) {
         txn->after_locks(txn);
-    else
-        router_txn_submit(txn, acquisition(txn), on_acquired);
+        return;
+    }
+    struct router_request request = acquisition(txn);
+    struct range_claim claim = *request.claim;
+    claim.only_tries = txn->turns.held > 0;
+    request.claim = &claim;
+    router_txn_submit(txn, request, on_acquired);
 }
 
 static struct slice deadlock_text(const struct router_txn *txn) {
@@ -275,6 +317,20 @@ static void take_behind_fence(struct router_txn *txn, const struct router_reply 
         router_lock_set_stop_waiting(&txn->locks, &txn->port);
 }
 
+/* A lock was not free at once (turns.h, rule 2). If it has read that key, too, it is likely to
+ * lose there. */
+static void give_up_turns(struct router_txn *txn, const struct router_reply *reply) {
+    struct router_lock_set *locks = &txn->locks;
+    if (reply->code == ROUTER_OK)
+        locks->held = (uint32_t)min_u64(locks->held + router_claims_held(reply), locks->count);
+    if (txn->after_locks != read_locked && locks->held < locks->count &&
+        router_read_set_find(&txn->reads, locks->keys[locks->held]))
+        router_txn_note_contended(txn, locks->keys[locks->held]);
+    router_txn_end_turns(txn);
+    if (txn->locks_for_turns) router_lock_set_release(locks, &txn->port);
+    txn->locks_for_turns = false;
+}
+
 static void on_acquired(void *ctx, const struct router_reply *reply) {
     struct router_txn *txn = ctx;
     if (!router_txn_take_answer(txn)) return;
@@ -284,6 +340,9 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
     }
     if (router_txn_is_server_end(reply->reason))
         router_txn_note_ended(txn, reply->reason, reply->text);
+    else if (txn->turns.held > 0 &&
+             (reply->code != ROUTER_OK || router_claims_held(reply) < reply->row_count))
+        give_up_turns(txn, reply);
     else if (is_late(txn, reply))
         end_waiting(txn, ROUTER_TXN_DEADLINE, why_late(txn, reply));
     else if (reply->code != ROUTER_OK)
@@ -377,6 +436,8 @@ static bool add_interval(struct router_txn *txn) {
 }
 
 static void lock_interval(struct router_txn *txn) {
+    router_txn_end_turns(txn);
+    txn->turns_until_us = 1; /* it takes none later */
     const bool is_new =
         router_txn_is_open(txn) && !router_interval_set_find(&txn->intervals, &txn->read);
     if (is_new && add_interval(txn))
@@ -388,8 +449,9 @@ static void lock_interval(struct router_txn *txn) {
 /* ---- either kind ---- */
 
 /* A key within a locked interval needs no lock of its own. */
-static void lock_keys(struct router_txn *txn, const struct router_request *get) {
-    for (uint32_t i = 0; i < get->key_count; i++)
+static void lock_keys(struct router_txn *txn) {
+    const struct router_request *get = &txn->read;
+    for (uint32_t i = 0; router_txn_is_open(txn) && i < get->key_count; i++)
         if (!router_interval_set_has_key(&txn->intervals, get->keys[i]))
             router_txn_want_lock(txn, get->keys[i]);
     txn->waits_since_us = txn->port.now_us(txn->port.ctx);
@@ -408,7 +470,7 @@ void router_txn_lock(struct router_txn *txn, const struct router_request *reques
     if (request->op == ROUTER_SCAN)
         lock_interval(txn);
     else
-        lock_keys(txn, request);
+        router_txn_take_turns(txn, lock_keys);
 }
 
 struct router_request router_txn_renewal(struct router_txn *txn) {

@@ -3,6 +3,8 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/memory.h"
+#include "base/numbers.h"
+#include "router/interactive/turns.h"
 
 _Static_assert(TXN_COMMAND_PARTS_MAX == 10000 && TXN_COMMAND_BYTES_MAX == 10U << 20 &&
                    ROUTER_TXN_TIMEOUT_US_MAX == 5 * 60000000,
@@ -14,6 +16,7 @@ void router_txn_end(struct router_txn *txn, enum router_txn_state state, struct 
     ASSERT(router_txn_is_open(txn));
     txn->outcome.state = state;
     txn->outcome.text = arena_copy(&txn->arena, text);
+    router_txn_end_turns(txn);
     router_interval_set_release(&txn->intervals, &txn->port, txn->locks.claim);
     router_lock_set_release(&txn->locks, &txn->port);
 }
@@ -54,8 +57,10 @@ bool router_txn_may_write(struct router_txn *txn) {
 void router_txn_submit(struct router_txn *txn, struct router_request request,
                        router_done_fn *done) {
     request.priority = txn->options.priority;
-    request.deadline_us = txn->port.now_us(txn->port.ctx) + txn->options.call_timeout_us;
-    if (request.deadline_us > txn->deadline_us) request.deadline_us = txn->deadline_us;
+    const uint64_t deadline_us =
+        min_u64(txn->port.now_us(txn->port.ctx) + txn->options.call_timeout_us, txn->deadline_us);
+    if (request.deadline_us == 0 || request.deadline_us > deadline_us)
+        request.deadline_us = deadline_us;
     txn->call = CALL_AWAITED;
     txn->is_anchored = true;
     txn->port.submit(txn->port.ctx, &request, done, txn);

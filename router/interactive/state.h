@@ -1,8 +1,8 @@
 /* The state of an interactive transaction, and the steps that all its calls share. Private to this
  * folder. A transaction is OPEN until router_txn_end gives it its outcome, once.
  *
- * 1. All reads are at start_ts, but those under a lock, which are of now, or of the first read of
- *    their locked interval. A key is guarded from its oldest read on.
+ * 1. All reads show start_ts (floating.h), but those under a lock, which are of now, or of the
+ * first read of their locked interval. A key is guarded from its oldest read on.
  * 2. Serializable: whatever a read has shown of the stored state is under a guard, absence too,
  *    unless it was a snapshot read or its caller says that it went unread. The guards hold at the
  *    commit timestamp, so the same reads would have given the same there.
@@ -38,6 +38,22 @@ struct buffered_hold_ends {
     uint64_t serials[ROUTER_HOLD_ENDS_MAX]; /* among those of the writes */
 };
 
+typedef void router_txn_step_fn(struct router_txn *txn);
+typedef void router_txn_fixed_fn(struct router_txn *txn, const struct router_reply *failure);
+
+struct router_floating {
+    bool is_allowed;
+    uint32_t count, cap; /* of the stored rows that were shown; 0: the snapshot does not float */
+    struct slice *keys;
+    uint64_t *versions;
+    size_t bytes;
+    /* ---- while it is being fixed ---- */
+    uint64_t holds_ts, changed_ts; /* 0: no change is known */
+    uint32_t probes;
+    uint32_t probed; /* the keys that this probe has found unchanged so far */
+    router_txn_fixed_fn *then;
+};
+
 struct router_txn {
     struct router_port port;
     struct router_txn_options options;
@@ -45,6 +61,12 @@ struct router_txn {
     struct arena arena; /* of all that it keeps */
     uint64_t start_ts, deadline_us;
     bool pinned; /* something was read without a lock: start_ts moves no more */
+    struct router_floating floating;
+    struct slice *contended;
+    uint32_t contended_count;
+    struct router_lock_set turns;
+    uint64_t turns_until_us; /* it waits for them so long; 0: it has not begun to */
+    bool locks_for_turns;    /* only its turns have made the commit lock what it writes */
     struct router_lock_set locks;
     struct router_interval_set intervals; /* under the claim of `locks` */
     bool has_shortcuts; /* its router has read with a lock, and may release the locks too */
@@ -65,7 +87,7 @@ struct router_txn {
     struct arena call_arena;
     struct router_request read;
     enum router_txn_read_kind read_kind;
-    void (*after_locks)(struct router_txn *txn);
+    router_txn_step_fn *after_turns, *after_locks;
     uint64_t waits_since_us; /* for locks */
     struct txn_command command;
     router_done_fn *read_done;
@@ -75,6 +97,10 @@ struct router_txn {
 
 static inline bool router_txn_is_open(const struct router_txn *txn) {
     return txn->outcome.state == ROUTER_TXN_OPEN;
+}
+
+static inline bool router_txn_floats(const struct router_txn *txn) {
+    return txn->floating.count > 0;
 }
 
 static inline bool router_txn_has_key(const struct router_txn *txn) {
@@ -118,7 +144,8 @@ void router_txn_choose_writes(struct router_txn *txn);
 /* From start_ts on, unless the key has a guard. */
 void router_txn_guard_key(struct router_txn *txn, struct slice key);
 
-/* The transaction may be gone when this returns. `done` gets it, and begins with the next. */
+/* The transaction may be gone when this returns. `done` gets it, and begins with the next. The
+ * request may have a deadline that is earlier than the transaction would give it. */
 void router_txn_submit(struct router_txn *txn, struct router_request request, router_done_fn *done);
 /* False: its owner has freed it meanwhile, and now the rest is gone. */
 bool router_txn_take_answer(struct router_txn *txn);

@@ -104,7 +104,7 @@ static void refuse(const struct kv_caller *caller, const struct router_request *
         struct range_claim claim = *request->claim;
         struct router_request release = *request;
         claim.action = RANGE_CLAIM_RELEASE;
-        claim.then_read = false;
+        claim.then_read = claim.is_turn = claim.only_tries = false;
         release.claim = &claim;
         kv_access_submit(caller, &release, on_released, NULL);
     }

@@ -153,6 +153,7 @@ static uint64_t moment(const struct router_request *request) {
 }
 
 static Flotilla__V1__ReadMode mode_of(const struct router_request *request) {
+    if (request->is_dated) return FLOTILLA__V1__READ_MODE__READ_MODE_DATED;
     if (request->follower && request->at != RANGE_AT_NOW)
         return FLOTILLA__V1__READ_MODE__READ_MODE_FOLLOWER;
     return (Flotilla__V1__ReadMode)request->read_mode;
@@ -161,6 +162,8 @@ static Flotilla__V1__ReadMode mode_of(const struct router_request *request) {
 static Flotilla__V1__Claim *write_claim(struct arena *arena, const struct range_claim *from) {
     Flotilla__V1__Claim *claim = KV_NEW(arena, Flotilla__V1__Claim, flotilla__v1__claim);
     claim->action = (Flotilla__V1__Claim__Action)from->action;
+    if (from->is_turn) claim->action = FLOTILLA__V1__CLAIM__ACTION__TAKE_TURN;
+    if (from->only_tries) claim->action = FLOTILLA__V1__CLAIM__ACTION__TRY;
     claim->request_id = rpc_bytes_from_slice(from->request_id);
     claim->age = from->age;
     claim->priority = from->priority;
@@ -172,7 +175,7 @@ static void write_get(struct arena *arena, const struct router_request *request,
                       Flotilla__V1__PipeCall *call) {
     Flotilla__V1__ReadMode mode = mode_of(request);
     uint64_t at = moment(request);
-    if (request->key_count == 1 && !request->claim) {
+    if (request->key_count == 1 && !request->claim && !request->is_dated) {
         call->request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_GET;
         call->get = KV_NEW(arena, Flotilla__V1__GetRequest, flotilla__v1__get_request);
         call->get->key = rpc_bytes_from_slice(request->keys[0]);
@@ -352,6 +355,8 @@ void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool
     case FLOTILLA__V1__PIPE_CALL__REQUEST_BATCH_GET:
         read_values(arena, reply->batch_get->results, reply->batch_get->n_results, ret_reply);
         ret_reply->as_of = reply->batch_get->as_of;
+        ret_reply->since_ts = reply->batch_get->since;
+        ret_reply->until_ts = reply->batch_get->until;
         break;
     case FLOTILLA__V1__PIPE_CALL__REQUEST_SCAN:
         read_rows(arena, reply->scan, ret_reply);

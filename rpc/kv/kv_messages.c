@@ -142,7 +142,13 @@ static bool read_claim(struct arena *arena, const Flotilla__V1__Claim *from,
                        struct router_request *request, struct buf *error) {
     if (!from) return true;
     struct range_claim *claim = arena_alloc(arena, sizeof(*claim));
-    *claim = (struct range_claim){.action = (enum range_claim_action)from->action,
+    const bool is_turn = from->action == FLOTILLA__V1__CLAIM__ACTION__TAKE_TURN;
+    const bool only_tries = from->action == FLOTILLA__V1__CLAIM__ACTION__TRY;
+    *claim = (struct range_claim){.action = is_turn || only_tries
+                                                ? RANGE_CLAIM_ACQUIRE
+                                                : (enum range_claim_action)from->action,
+                                  .is_turn = is_turn,
+                                  .only_tries = only_tries,
                                   .holds_others = from->holds_others,
                                   .then_read = request->at == KV_CLAIM_THEN_READ,
                                   .priority = from->priority,
@@ -425,8 +431,10 @@ enum status kv_request_from_proto(struct arena *arena, const Flotilla__V1__PipeC
     case FLOTILLA__V1__PIPE_CALL__REQUEST_BATCH_GET:
         read_keys(arena, call->batch_get->keys, call->batch_get->n_keys, &request);
         request.per_range = call->batch_get->per_range;
-        sound = read_mode(call->batch_get->mode, call->batch_get->at, call->batch_get->max_age_ms,
-                          &request, error) &&
+        request.is_dated = call->batch_get->mode == FLOTILLA__V1__READ_MODE__READ_MODE_DATED;
+        sound = read_mode(request.is_dated ? FLOTILLA__V1__READ_MODE__READ_MODE_LINEARIZABLE
+                                           : call->batch_get->mode,
+                          call->batch_get->at, call->batch_get->max_age_ms, &request, error) &&
                 read_claim(arena, call->batch_get->claim, &request, error);
         break;
     case FLOTILLA__V1__PIPE_CALL__REQUEST_SCAN:
@@ -484,6 +492,8 @@ static Flotilla__V1__BatchGetResponse *write_values(struct arena *arena,
     Flotilla__V1__BatchGetResponse *response =
         KV_NEW(arena, Flotilla__V1__BatchGetResponse, flotilla__v1__batch_get_response);
     response->as_of = reply->as_of;
+    response->since = reply->since_ts;
+    response->until = reply->until_ts;
     response->n_results = reply->row_count;
     response->results = ARENA_NEW_ARRAY(arena, Flotilla__V1__GetResponse *, reply->row_count);
     for (uint32_t i = 0; i < reply->row_count; i++)

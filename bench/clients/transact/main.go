@@ -130,7 +130,14 @@ func measure(all []*caller, operate func(*caller), rowsEach int) map[string]any 
 	usedUs := processorUs() - beforeUs
 	inParallel(all, func(_ int, c *caller) { c.checkStamps() })
 	var total caller
+	least, most := math.MaxInt, 0
 	for _, c := range all {
+		if c.operations < least {
+			least = c.operations
+		}
+		if c.operations > most {
+			most = c.operations
+		}
 		total.operations += c.operations
 		total.reruns += c.reruns
 		total.rows += c.rows
@@ -156,6 +163,7 @@ func measure(all []*caller, operate func(*caller), rowsEach int) map[string]any 
 		"p50_ms":           total.latenciesMs[measured/2],
 		"p99_ms":           total.latenciesMs[measured*99/100],
 		"generator_cpu_us": usedUs / float64(done),
+		"slowest_share":    float64(least) / float64(most),
 	}
 }
 

@@ -119,6 +119,8 @@ func (c *caller) change(updated, consulted []string, inserted []row) {
 
 func oneKey(c *caller) { c.change([]string{key(c.random.Intn(*rows))}, nil, nil) }
 
+func hotKey(c *caller) { c.change([]string{key(0)}, nil, nil) }
+
 func twoRanges(c *caller) {
 	size := *rows / *ranges
 	first := c.random.Intn(*ranges)
@@ -166,6 +168,7 @@ func workNamed(name string) (operate func(*caller), rowsEach int) {
 		"ycsb-e-even": mix(95, scanEvenly, insertNew),
 		"ycsb-f":      mix(50, readHot, modifyHot),
 		"one-key":     oneKey,
+		"hot-key":     hotKey,
 		"two-ranges":  twoRanges,
 		"order":       order,
 	}[name]

@@ -72,7 +72,8 @@ export class PipeCarrier implements Carrier, Owner {
     const { pipe, route: { way } } = this;
     const call = { transact: { transaction: this.transaction, steps } };
     this.mayBeOpen = true;
-    this.locks ||= asksForLock(steps[steps.length - 1]);
+    this.locks ||= asksForLock(steps[steps.length - 1])
+      || Boolean(steps[0].begin?.contendedKeys?.length);
     // A way would take the wait for a lock for the silence of its node.
     if (way?.pipe !== pipe || this.locks) return pipe.transact(call, silence, this);
     const caller = { shareMs: silence(0, false) };

@@ -44,6 +44,7 @@ const DEADLINE_ADVICE = "; timeoutMs sets the time for all runs, and one run can
 export interface Begin extends Once, Repeat {
   readOnly: boolean;
   at?: string;
+  contendedKeys?: Buffer[]; // as the last conflict has told
 }
 
 type Commit = Pick<Outcome, "version" | "replayed" | "result" | "stepsDiffered">;
@@ -245,7 +246,7 @@ export class Attempt {
     step: TransactRequest, entries: Entry[], key: Buffer,
   ): Promise<TransactResponse> {
     this.checkNotEnded();
-    const carrier = this.carrier ?? await this.connect(key);
+    const carrier = this.carrier ?? await this.connect(key, step);
     let steps: TransactRequest[] = [];
     for (const entry of entries) {
       if ("begins" in entry) { // only an answer tells the name of a savepoint
@@ -261,14 +262,17 @@ export class Attempt {
     return this.send(carrier, steps);
   }
 
-  private async connect(firstKey: Buffer): Promise<Carrier> {
+  private async connect(firstKey: Buffer, step: TransactRequest): Promise<Carrier> {
     const { session, attempts, begin } = this;
-    if (!begin.idempotencyKey) begin.requestId ??= requestIdNear(firstKey);
     const address = session.address();
     try {
       const link = await attempts.abortable(Promise.resolve(session.link(attempts)));
       this.checkNotEnded();
-      return this.carrier = session.carrier(link, firstKey);
+      const carrier = this.carrier = session.carrier(link, firstKey);
+      // A server that makes the id knows that no attempt came before, and so reads faster.
+      const leavesId = carrier.stepsMax > 1 && !step.commit;
+      if (!begin.idempotencyKey && !leavesId) begin.requestId ??= requestIdNear(firstKey);
+      return carrier;
     } catch (error) {
       throw this.blame(asFailure(error), address).notDone();
     }
@@ -295,6 +299,8 @@ export class Attempt {
       this.commitSent = Boolean(step.commit) && !this.begin.readOnly;
       const answer = this.last = await carrier.exchange(steps, this.silence());
       outcome = promised(answer.outcome);
+      if (answer.requestId.length > 0) this.begin.requestId ??= answer.requestId;
+      if (outcome.state === "CONFLICT") this.begin.contendedKeys = outcome.contendedKeys;
       if (outcome.state === "OPEN" && answer.read?.code) throw failureOf(answer.read);
       if (outcome.state === "OPEN" || outcome.state === "COMMITTED") return answer;
     } catch (error) {

@@ -7,7 +7,7 @@ import dataclasses
 import re
 
 from . import _writes as writes
-from ._carriers import Carrier, open_carrier, pass_over_home
+from ._carriers import Carrier, OnPipe, open_carrier, pass_over_home
 from ._errors import (Conflict, Denied, Ended, Error, Invalid, NotDone, Refused, Standby,
                       Unavailable, unknown)
 from ._link import Failure
@@ -53,7 +53,7 @@ class Attempt:
 
     def __init__(self, session: Session, begin: kv.Begin, attempts: Attempts, turn: Turn) -> None:
         """All attempts of a call share `begin`. The first step of all gives it a request id, unless
-        it has one or an idempotency key."""
+        it has one or an idempotency key. Each conflict updates its contended keys."""
         self.error: Error | None = None
         self.is_late = False  # its error is that of its deadline
         self.buffer = WriteBuffer()
@@ -134,7 +134,7 @@ class Attempt:
                     if self._carrier:
                         return await self._exchange(self._carrier, [], step)
                     self._carrier = await self._connect(key)
-                    return await self._exchange(self._carrier, [self._begin_at(key)], step)
+                    return await self._exchange(self._carrier, [self._begin_at(key, step)], step)
             except BaseException as error:
                 self.error = error if isinstance(error, Error) else Invalid("a read was cancelled")
                 self.close()
@@ -150,9 +150,11 @@ class Attempt:
                 pass_over_home(self._session, address, failure)
             raise failure.not_done() from None
 
-    def _begin_at(self, key: bytes) -> kv.TransactRequest:
+    def _begin_at(self, key: bytes, step: kv.TransactRequest) -> kv.TransactRequest:
+        """A server that makes the id knows that no attempt came before, and so reads faster."""
         begin = self._begin
-        if not begin.request_id and not begin.idempotency_key:
+        leaves_id = isinstance(self._carrier, OnPipe) and not step.HasField("commit")
+        if not begin.request_id and not begin.idempotency_key and not leaves_id:
             begin.request_id = request_id_at(key)
         begin.timeout_us = int(min(self._attempts.left_s(), TIMEOUT_S_MAX) * 1e6)
         begin.step_timeout_us = begin.timeout_us
@@ -166,6 +168,8 @@ class Attempt:
         try:
             answer = await carrier.exchange([*first, *self.buffer.take_steps(), last])
             state = answer.outcome.state
+            if first and not self._begin.request_id:
+                self._begin.request_id = answer.request_id
             if state == (kv.Outcome.COMMITTED if commits else kv.Outcome.OPEN):
                 check_reply(answer.read)
                 self.buffer.note_savepoint(answer.savepoint)
@@ -201,6 +205,7 @@ class Attempt:
             self.is_late = True
             return Unavailable(text + DEADLINE_ADVICE)
         if outcome.state == kv.Outcome.CONFLICT:
+            self._begin.contended_keys[:] = outcome.contended_keys
             conflict = Conflict(text)
             conflict.key = outcome.key or None
             return conflict

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/control/features.h"
 #include "base/numbers.h"
 #include "base/prng.h"
 #include "leases/write.h"
@@ -84,6 +85,18 @@ static Flotilla__V1__Interval *interval_to_proto(struct arena *arena, struct rou
     return message;
 }
 
+/* A router of the last release would refuse them. */
+static void tell_contended_keys(const struct txn_session *session,
+                                const struct router_txn_view *view,
+                                Flotilla__V1__Outcome *message) {
+    if (!feature_is_on(FEATURE_TURNS, router_cluster_version(session->all->backend.router))) return;
+    message->n_contended_keys = view->contended_count;
+    message->contended_keys = ARENA_NEW_ARRAY(&session->all->reply_arena, ProtobufCBinaryData,
+                                              (size_t)view->contended_count + 1);
+    for (uint32_t i = 0; i < view->contended_count; i++)
+        message->contended_keys[i] = rpc_bytes_from_slice(view->contended_keys[i]);
+}
+
 /* `outcome` NULL: the transaction's own. `read` NULL: the step was none. */
 static void answer(struct txn_session *session, const struct router_txn_outcome *outcome,
                    const struct router_reply *read) {
@@ -96,6 +109,8 @@ static void answer(struct txn_session *session, const struct router_txn_outcome 
     const bool is_open = outcome->state == ROUTER_TXN_OPEN;
     arena_reset(arena);
     response.outcome = txn_outcome_to_proto(arena, outcome);
+    if (outcome->state == ROUTER_TXN_CONFLICT)
+        tell_contended_keys(session, &view, response.outcome);
     response.request_id = rpc_bytes_from_slice(view.request_id);
     response.anchor = rpc_bytes_from_slice(view.anchor);
     response.savepoint = view.savepoint;
@@ -273,8 +288,14 @@ static void begin(struct txn_session *session, const Flotilla__V1__Begin *messag
         snprintf(fresh, sizeof(fresh), "%016" PRIx64 "%016" PRIx64, prng_seed_from_system(),
                  prng_seed_from_system());
         options.request_id = slice_from_text(fresh);
-        options.fresh_id = true;
+        options.fresh_id = options.is_first_attempt = true;
     }
+    struct slice contended[ROUTER_TXN_CONTENDED_KEYS_MAX + 1]; /* one too many is refused */
+    options.contended_keys = contended;
+    options.contended_count =
+        (uint32_t)min_u64(message->n_contended_keys, ROUTER_TXN_CONTENDED_KEYS_MAX + 1);
+    for (uint32_t i = 0; i < options.contended_count; i++)
+        contended[i] = rpc_slice_from_bytes(message->contended_keys[i]);
     options.age = session->heard_us;
     session->txn = router_txn_new(&session->port, &options);
     session->state = TXN_SESSION_IDLE;
@@ -282,7 +303,8 @@ static void begin(struct txn_session *session, const Flotilla__V1__Begin *messag
     rpc_activity_enter(&session->activity, &activity_type,
                        kv_activity_id_of_attempt(&session->caller, options.request_id, options.age),
                        session->all->backend.loop, session->stream);
-    if (session->heartbeats == RPC_HEARTBEATS_ALWAYS) renew_later(session);
+    if (session->heartbeats == RPC_HEARTBEATS_ALWAYS || options.contended_count > 0)
+        renew_later(session);
 }
 
 /* A read or write as it would come through a pipe. */
@@ -322,7 +344,7 @@ static bool request_of(struct txn_session *session, const Flotilla__V1__Transact
     if (request.op == ROUTER_SCAN && step->scan->page_token.len > 0)
         request.read_mode = RANGE_READ_LINEARIZABLE; /* the token names the snapshot */
     if (request.read_mode != RANGE_READ_LINEARIZABLE || request.follower || request.per_range ||
-        request.claim) {
+        request.is_dated || request.claim) {
         buf_printf(error,
                    "a transaction reads its snapshot: leave out mode, at, per_range and claim");
         return false;

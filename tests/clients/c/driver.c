@@ -153,14 +153,23 @@ static enum flotilla_code put_next(struct flotilla_txn *txn, void *ctx) {
     return flotilla_txn_put(txn, row.key, flotilla_text(next));
 }
 
-static enum flotilla_code put_line(struct flotilla_txn *txn, void *ctx) {
-    struct flotilla_row row = {.key = word(0)};
+static enum flotilla_code say_and_put_line(struct flotilla_txn *txn, const char *said) {
     char line[LINE_BYTES];
-    enum flotilla_code code = flotilla_txn_get_for_update(txn, &row, 1);
-    if (code != FLOTILLA_OK) return code;
-    printf("locked\n");
+    printf("%s\n", said);
     if (!fgets(line, sizeof(line), stdin)) return GAVE_UP;
     return flotilla_txn_put(txn, word(0), (struct flotilla_bytes){line, strcspn(line, "\n")});
+}
+
+static enum flotilla_code put_line(struct flotilla_txn *txn, void *ctx) {
+    struct flotilla_row row = {.key = word(0)};
+    const enum flotilla_code code = flotilla_txn_get_for_update(txn, &row, 1);
+    return code == FLOTILLA_OK ? say_and_put_line(txn, "locked") : code;
+}
+
+static enum flotilla_code read_and_put_line(struct flotilla_txn *txn, void *ctx) {
+    struct flotilla_row row = {.key = word(0)};
+    const enum flotilla_code code = flotilla_txn_get(txn, &row, 1);
+    return code == FLOTILLA_OK ? say_and_put_line(txn, "read") : code;
 }
 
 static enum flotilla_code max_then_min(struct flotilla_txn *txn, void *ctx) {
@@ -196,6 +205,10 @@ static enum flotilla_code increment(struct flotilla_command *command) {
 
 static enum flotilla_code keep(struct flotilla_command *command) {
     return run(put_line, "-");
+}
+
+static enum flotilla_code rewrite(struct flotilla_command *command) {
+    return run(read_and_put_line, "-");
 }
 
 /* ---- commands whose words are spans, steps and options ---- */
@@ -606,6 +619,7 @@ static const struct {
                 {"balance", balance},
                 {"tuple", tuple},
                 {"keep", keep},
+                {"rewrite", rewrite},
                 {"write", write_steps},
                 {"put_bulk", put_bulk},
                 {"clear", clear},

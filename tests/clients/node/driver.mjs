@@ -87,6 +87,13 @@ const commands = {
       txn.put(key, (await lines.next()).value);
     });
   },
+  async rewrite(key) {
+    await db.transact(async (txn) => {
+      await txn.get(key);
+      console.log("read");
+      txn.put(key, (await lines.next()).value);
+    });
+  },
   async write(...words) {
     await db.write(words.map((word) => stepOf(word.split(":"))));
   },

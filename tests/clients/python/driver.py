@@ -115,6 +115,13 @@ class Commands:
             txn.put(key, input())
         self.db.transact(step)
 
+    def rewrite(self, key):
+        def step(txn):
+            txn.get(key)
+            print("read")
+            txn.put(key, input())
+        self.db.transact(step)
+
     def write(self, *steps):
         self.db.write(*map(step_of, steps))
 

@@ -76,6 +76,34 @@ static struct cluster_call *put(const char *who) {
     return call;
 }
 
+static struct cluster_call *ask_as(const char *who, struct range_claim claim) {
+    claim.action = RANGE_CLAIM_ACQUIRE;
+    claim.age = (uint64_t)who[0];
+    claim.request_id = slice_from_text(who);
+    return send_claim(claim);
+}
+
+Test(range_update_locks, a_turn_keeps_others_out_for_a_while_only) {
+    cr_assert_eq(answer_of(ask_as("a", (struct range_claim){.is_turn = true})), RANGE_CLAIM_HELD);
+    const uint64_t granted_us = cluster_now_us(cluster);
+    cr_assert_eq(code_of(put("w")), RANGE_REPLY_LOCKED);
+    for (uint32_t i = 0; acquire("b") != RANGE_CLAIM_HELD; i++)
+        cr_assert_lt(i, 20);
+    const uint64_t kept_us = cluster_now_us(cluster) - granted_us;
+    cr_assert(kept_us > RANGE_CLAIM_TURN_US - 50000 && kept_us < RANGE_CLAIM_TURN_US + 100000);
+}
+
+Test(range_update_locks, a_turn_that_becomes_a_lock_lasts_and_a_try_does_not_wait) {
+    cr_assert_eq(answer_of(ask_as("a", (struct range_claim){.is_turn = true})), RANGE_CLAIM_HELD);
+    cr_assert_eq(answer_of(ask_as("a", (struct range_claim){.only_tries = true})),
+                 RANGE_CLAIM_HELD);
+    cluster_run_us(cluster, 2 * (uint64_t)RANGE_CLAIM_TURN_US);
+    struct cluster_call *tried = ask_as("b", (struct range_claim){.only_tries = true});
+    cr_assert(cluster_await(cluster, tried, MOMENT_US));
+    cr_assert_eq(answer_of(tried), RANGE_CLAIM_WAITING);
+    cr_assert_eq(acquire("b"), RANGE_CLAIM_WAITING);
+}
+
 Test(range_update_locks, go_by_priority_then_as_they_came) {
     cr_assert_eq(acquire("a"), RANGE_CLAIM_HELD);
     cr_assert_eq(acquire("c"), RANGE_CLAIM_WAITING);

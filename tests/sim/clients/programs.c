@@ -468,6 +468,8 @@ static void on_read(void *ctx, const struct router_reply *reply) {
     keep_rows(program, step, reply);
     if (program->interactive && program->varies) leave_early(program, step, reply);
     if (step->verb == SERIAL_FENCE) note_fence(program);
+    step->floats = reply->until_ts > 0;
+    if (step->floats && txn->floating_ts == 0) txn->floating_ts = reply->until_ts;
     if (txn->read_ts == 0) txn->read_ts = reply->as_of;
     raise_to(&sim->programs->newest_ts, txn->read_ts);
     if (program->interactive)
@@ -634,18 +636,21 @@ static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
     struct sim_program *program = ctx;
     struct serial_txn *txn = &program->txn;
     bool sent = program->command.len > 0;
+    const uint64_t since_ts = txn->floating_ts > 0 ? txn->floating_ts : txn->read_ts;
     require(program, program->first || !outcome->replayed, "an only attempt hears of no other");
     if (outcome->state == ROUTER_TXN_COMMITTED && outcome->replayed) {
         settle_request(program, SERIAL_COMMITTED, outcome->commit_ts);
         /* One that has read nothing may hear so of its own commit. */
-        if (txn->read_ts > 0) settle(program, SERIAL_ABORTED, 0);
+        if (since_ts > 0) settle(program, SERIAL_ABORTED, 0);
         stop_running(program);
     } else if (outcome->state == ROUTER_TXN_COMMITTED) {
+        if (!sent && txn->read_ts == 0) txn->read_ts = txn->fixed_ts = outcome->commit_ts;
         require(program, sent || (!needs_commit(txn) && outcome->commit_ts == txn->read_ts),
                 "only a transaction that merely reads commits at its snapshot");
         settle(program, SERIAL_COMMITTED, sent ? outcome->commit_ts : 0);
     } else if (!sent) {
-        require(program, strstr(program->text, "claim"),
+        require(program,
+                strstr(program->text, "claim") || (txn->floating_ts > 0 && !needs_commit(txn)),
                 "only a lock keeps a commit from being sent");
         settle(program, SERIAL_ABORTED, 0);
     } else if (outcome->state == ROUTER_TXN_UNKNOWN) {
@@ -657,7 +662,7 @@ static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
     } else if (outcome->state == ROUTER_TXN_CONFLICT) {
         bool of_another = program->first && outcome->key.len == 0;
         txn->written_key = program->written_key;
-        if (!of_another && !may_be_forgotten(program->sim, txn->read_ts))
+        if (!of_another && !may_be_forgotten(program->sim, since_ts))
             blame(program, TXN_REFUSED_GUARD, steps_in_conflict(program, outcome->key));
         settle(program, SERIAL_ABORTED, 0);
     } else {
@@ -676,17 +681,25 @@ static bool may_fence(const struct sim_program *program) {
 /* As the libraries do, it lets an id of its own begin with its first key. */
 static void begin_interactive(struct sim_program *program) {
     const struct router_port port = port_of(program);
-    struct router_txn_options options = {.request_id = slice_from_text(program->request_id),
-                                         .priority = program->priority,
-                                         .fresh_id = !program->first,
-                                         .snapshot_isolation =
-                                             program->txn.mode == SERIAL_SNAPSHOT};
+    struct router_txn_options options = {
+        .request_id = slice_from_text(program->request_id),
+        .priority = program->priority,
+        .fresh_id = !program->first,
+        .is_first_attempt = !program->first && !sim_chance(program->sim, 200),
+        .snapshot_isolation = program->txn.mode == SERIAL_SNAPSHOT};
     if (program->scope.len > 0) {
         options.idempotency_key = options.request_id;
         options.request_id = slice_from_text(program->witness);
         options.scope = program->scope;
         options.fresh_id = true;
     }
+    struct slice contended[SERIAL_KEYS];
+    const bool has_lost = program->varies && !sim_programs_must_be_prompt(program->sim) &&
+                          sim_chance(program->sim, 250);
+    options.contended_keys = contended;
+    for (uint32_t key = 0; has_lost && key < SERIAL_KEYS; key++)
+        if ((serial_written(&program->txn) >> key & 1) && sim_chance(program->sim, 700))
+            contended[options.contended_count++] = sim_program_key(key);
     program->interactive = router_txn_new(&port, &options);
     program->fence_router = program->router;
     if (!program->varies || program->first || sim_chance(program->sim, 300)) return;

@@ -231,7 +231,8 @@ static bool is_in_conflict(const struct serial_txn *txn, const struct state *sta
         if (txn->mode == SERIAL_SNAPSHOT) keys |= step->keys & serial_written(txn);
     }
     if (txn->written_key != 0) keys &= txn->written_key;
-    return txn->read_ts > 0 && changed_since(state, keys, txn->read_ts);
+    const uint64_t since_ts = txn->floating_ts > 0 ? txn->floating_ts : txn->read_ts;
+    return since_ts > 0 && changed_since(state, keys, since_ts);
 }
 
 static bool explains(const struct serial_txn *txn, const struct state *state) {
@@ -249,18 +250,32 @@ static bool is_explained(const struct timeline *timeline, const struct serial_tx
     return false;
 }
 
+static bool shows_floating_reads(const struct serial_txn *txn, const struct state *state) {
+    const uint32_t misread = run_alone(txn, state).misread;
+    for (uint32_t i = 0; i < txn->step_count; i++)
+        if (txn->steps[i].floats && (misread >> i & 1)) return false;
+    return true;
+}
+
+static bool floats_in_its_time(const struct timeline *timeline, const struct serial_txn *txn) {
+    const struct state *last = state_at(timeline, txn->ceiling_ts);
+    for (const struct state *state = state_at(timeline, txn->floor_ts); state <= last; state++)
+        if (shows_floating_reads(txn, state)) return true;
+    return false;
+}
+
 static bool has_one_snapshot(const struct timeline *timeline, const struct serial_txn *txn) {
-    uint64_t snapshot_ts = 0;
+    uint64_t snapshot_ts = txn->fixed_ts;
     for (uint32_t i = 0; i < txn->step_count; i++) {
         const struct serial_step *step = &txn->steps[i];
         uint64_t ts = step->read_ts > 0 ? step->read_ts : txn->read_ts;
-        if (!step->shown) continue;
+        if (!step->shown || step->floats) continue;
         if (run_alone(txn, state_at(timeline, ts)).misread >> i & 1) return false;
         if (reads_newest(step)) continue;
         if (snapshot_ts > 0 && ts != snapshot_ts) return false;
         snapshot_ts = ts;
     }
-    return true;
+    return snapshot_ts == 0 || shows_floating_reads(txn, state_at(timeline, snapshot_ts));
 }
 
 static const char *check_answers(const struct timeline *timeline, const struct serial_txn *txn) {
@@ -269,6 +284,8 @@ static const char *check_answers(const struct timeline *timeline, const struct s
         return "snapshots are in the order of real time";
     if (txn->read_ts > 0 && !has_one_snapshot(timeline, txn))
         return "a snapshot shows the commits up to its timestamp";
+    if (txn->floating_ts > 0 && !floats_in_its_time(timeline, txn))
+        return "a transaction's first gets show one state of its own time";
     if (txn->mode == SERIAL_READ && !is_explained(timeline, txn))
         return "a read shows one state of its own time";
     if (txn->refusal != TXN_DONE && !is_explained(timeline, txn))

@@ -62,6 +62,7 @@ struct serial_step {
     uint32_t shown; /* keys of `rows` */
     struct serial_row rows[SERIAL_KEYS];
     uint64_t read_ts; /* 0: that of the transaction */
+    bool floats;      /* it was read without a timestamp, in an interactive transaction */
     bool has_sum;
     int64_t sum;
 };
@@ -73,9 +74,11 @@ struct serial_txn {
     enum serial_mode mode;
     uint32_t step_count;
     struct serial_step steps[SERIAL_STEPS_MAX];
-    uint64_t floor_ts;   /* the newest timestamp that a client knew when it began */
-    uint64_t ceiling_ts; /* the oracle's newest when it had ended */
-    uint64_t read_ts;    /* of its first read; 0: none was told */
+    uint64_t floor_ts;    /* the newest timestamp that a client knew when it began */
+    uint64_t ceiling_ts;  /* the oracle's newest when it had ended */
+    uint64_t read_ts;     /* of its first read; 0: none was told */
+    uint64_t floating_ts; /* the date of its first read, if that floats */
+    uint64_t fixed_ts;    /* of its snapshot, if only its commit has told that */
     enum serial_end end;
     uint64_t commit_ts;      /* 0: it wrote and validated nothing */
     enum txn_result refusal; /* ABORTED; TXN_DONE: no reason was told */

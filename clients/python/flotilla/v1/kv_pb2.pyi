@@ -15,6 +15,7 @@ HOLD_STATE_UNTOLD: HoldState
 PRIORITY_HIGH: Priority
 PRIORITY_LOW: Priority
 PRIORITY_NORMAL: Priority
+READ_MODE_DATED: ReadMode
 READ_MODE_FOLLOWER: ReadMode
 READ_MODE_LINEARIZABLE: ReadMode
 READ_MODE_READ_INDEX: ReadMode
@@ -117,16 +118,21 @@ class BatchGetRequest(_message.Message):
     def __init__(self, keys: _Optional[_Iterable[bytes]] = ..., mode: _Optional[_Union[ReadMode, str]] = ..., at: _Optional[int] = ..., max_age_ms: _Optional[int] = ..., per_range: bool = ..., claim: _Optional[_Union[Claim, _Mapping]] = ...) -> None: ...
 
 class BatchGetResponse(_message.Message):
-    __slots__ = ["as_of", "results"]
+    __slots__ = ["as_of", "results", "since", "until"]
     AS_OF_FIELD_NUMBER: _ClassVar[int]
     RESULTS_FIELD_NUMBER: _ClassVar[int]
+    SINCE_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_FIELD_NUMBER: _ClassVar[int]
     as_of: int
     results: _containers.RepeatedCompositeFieldContainer[GetResponse]
-    def __init__(self, results: _Optional[_Iterable[_Union[GetResponse, _Mapping]]] = ..., as_of: _Optional[int] = ...) -> None: ...
+    since: int
+    until: int
+    def __init__(self, results: _Optional[_Iterable[_Union[GetResponse, _Mapping]]] = ..., as_of: _Optional[int] = ..., since: _Optional[int] = ..., until: _Optional[int] = ...) -> None: ...
 
 class Begin(_message.Message):
-    __slots__ = ["at", "fingerprint", "idempotency_key", "priority", "read_only", "request_id", "same_steps", "scope", "snapshot_isolation", "step_timeout_us", "timeout_us"]
+    __slots__ = ["at", "contended_keys", "fingerprint", "idempotency_key", "priority", "read_only", "request_id", "same_steps", "scope", "snapshot_isolation", "step_timeout_us", "timeout_us"]
     AT_FIELD_NUMBER: _ClassVar[int]
+    CONTENDED_KEYS_FIELD_NUMBER: _ClassVar[int]
     FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
@@ -138,6 +144,7 @@ class Begin(_message.Message):
     STEP_TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
     at: int
+    contended_keys: _containers.RepeatedScalarFieldContainer[bytes]
     fingerprint: bytes
     idempotency_key: bytes
     priority: Priority
@@ -148,7 +155,7 @@ class Begin(_message.Message):
     snapshot_isolation: bool
     step_timeout_us: int
     timeout_us: int
-    def __init__(self, request_id: _Optional[bytes] = ..., timeout_us: _Optional[int] = ..., step_timeout_us: _Optional[int] = ..., snapshot_isolation: bool = ..., read_only: bool = ..., at: _Optional[int] = ..., priority: _Optional[_Union[Priority, str]] = ..., idempotency_key: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ..., scope: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, request_id: _Optional[bytes] = ..., timeout_us: _Optional[int] = ..., step_timeout_us: _Optional[int] = ..., snapshot_isolation: bool = ..., read_only: bool = ..., at: _Optional[int] = ..., priority: _Optional[_Union[Priority, str]] = ..., idempotency_key: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ..., scope: _Optional[bytes] = ..., contended_keys: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class Bound(_message.Message):
     __slots__ = ["value", "wide_value"]
@@ -172,6 +179,8 @@ class Claim(_message.Message):
     RELEASE: Claim.Action
     RENEW: Claim.Action
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    TAKE_TURN: Claim.Action
+    TRY: Claim.Action
     UNBLOCKED: Claim.Action
     action: Claim.Action
     age: int
@@ -588,13 +597,14 @@ class Operation(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ..., clear: _Optional[_Union[Clear, _Mapping]] = ..., may_damage_ledgers: bool = ..., ttl_ms: _Optional[int] = ..., expires_at_ms: _Optional[int] = ..., keep_ttl: bool = ...) -> None: ...
 
 class Outcome(_message.Message):
-    __slots__ = ["absent_at_anchor", "ended", "key", "lease_ended", "refusal", "replayed", "result", "standby", "state", "steps_differed", "text", "version"]
+    __slots__ = ["absent_at_anchor", "contended_keys", "ended", "key", "lease_ended", "refusal", "replayed", "result", "standby", "state", "steps_differed", "text", "version"]
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
     ABORTED: Outcome.State
     ABSENT_AT_ANCHOR_FIELD_NUMBER: _ClassVar[int]
     COMMITTED: Outcome.State
     CONFLICT: Outcome.State
+    CONTENDED_KEYS_FIELD_NUMBER: _ClassVar[int]
     DEADLINE: Outcome.State
     DENIED: Outcome.State
     ENDED_FIELD_NUMBER: _ClassVar[int]
@@ -615,6 +625,7 @@ class Outcome(_message.Message):
     UNKNOWN: Outcome.State
     VERSION_FIELD_NUMBER: _ClassVar[int]
     absent_at_anchor: bool
+    contended_keys: _containers.RepeatedScalarFieldContainer[bytes]
     ended: Reason
     key: bytes
     lease_ended: bool
@@ -626,7 +637,7 @@ class Outcome(_message.Message):
     steps_differed: bool
     text: str
     version: int
-    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., lease_ended: bool = ..., standby: bool = ..., ended: _Optional[_Union[Reason, str]] = ..., absent_at_anchor: bool = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., lease_ended: bool = ..., standby: bool = ..., ended: _Optional[_Union[Reason, str]] = ..., absent_at_anchor: bool = ..., contended_keys: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class OutcomeRequest(_message.Message):
     __slots__ = ["anchor", "request_id"]

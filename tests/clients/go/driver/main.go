@@ -92,6 +92,17 @@ var commands = map[string]func(w []string) (any, error){
 			return nil
 		}))
 	},
+	"rewrite": func(w []string) (any, error) {
+		return nothing(db.Transact(ctx, func(txn *flotilla.Txn) error {
+			if _, err := txn.Get(ctx, w[0]); err != nil {
+				return err
+			}
+			fmt.Println("read")
+			input.Scan()
+			txn.Put(w[0], []byte(input.Text()))
+			return nil
+		}))
+	},
 	"write":    write,
 	"put_bulk": putBulk,
 	"rows":     listRows,
