@@ -13,6 +13,21 @@
 #define SEARCH_LEAD_MS 2000U
 /* What the heap and the map keep for a key, with their slack. */
 #define SLOT_BYTES 48U
+#define SERIAL_BITS 17U
+
+_Static_assert((TXN_DEADLINE_MS_MAX + TXN_TTL_MS_MAX) >> (63 - SERIAL_BITS) == 0,
+               "a time has room for a serial");
+
+/* Keys of one millisecond go in the order of their arrival, in which their rows lie close together.
+ * What is hastened has the time 0. */
+static void push(struct range_replica_expiring *own, struct range_expiring_key *key, uint64_t ms) {
+    const uint64_t serial = own->pushed++ & ((1U << SERIAL_BITS) - 1);
+    heap_push(&own->by_time, &key->by_time, ms > 0 ? ms << SERIAL_BITS | serial : 0);
+}
+
+static uint64_t time_of(const struct heap_node *node) {
+    return node->key >> SERIAL_BITS;
+}
 
 static size_t bytes_of(size_t key_len) {
     return sizeof(struct range_expiring_key) + key_len + SLOT_BYTES;
@@ -42,7 +57,7 @@ static struct range_expiring_key *add(struct range_replica *replica,
                                        .value_bytes = (uint32_t)row->value_bytes};
     memcpy(key->bytes, row->key.data, row->key.len);
     bytesmap_put(&replica->expiring->by_key, &key->by_key, slice_make(key->bytes, row->key.len));
-    heap_push(&replica->expiring->by_time, &key->by_time, row->deadline_ms + TXN_DUE_MS);
+    push(replica->expiring, key, row->deadline_ms + TXN_DUE_MS);
     replica->worker->expiring->bytes += bytes_of(row->key.len);
     return key;
 }
@@ -73,7 +88,7 @@ void range_index_clear(struct range_replica *replica) {
 void range_index_postpone(struct range_replica *replica, struct range_expiring_key *key,
                           uint64_t until_ms) {
     heap_remove(&replica->expiring->by_time, &key->by_time);
-    heap_push(&replica->expiring->by_time, &key->by_time, until_ms);
+    push(replica->expiring, key, until_ms);
 }
 
 static void leave_out(struct range_replica *replica, uint64_t deadline_ms) {
@@ -128,8 +143,9 @@ struct range_expiring_key *range_index_find_due(const struct range_replica *repl
 
 struct range_expiring_key *range_index_next(const struct range_replica *replica, uint64_t now_ms) {
     struct heap_node *first = heap_min(&replica->expiring->by_time);
-    return first && first->key <= now_ms ? CONTAINER_OF(first, struct range_expiring_key, by_time)
-                                         : NULL;
+    return first && time_of(first) <= now_ms
+               ? CONTAINER_OF(first, struct range_expiring_key, by_time)
+               : NULL;
 }
 
 /* ---- the alarm ---- */
@@ -143,7 +159,8 @@ static uint64_t next_alarm_ms(const struct range_replica *replica) {
     const struct range_replica_expiring *own = replica->expiring;
     const struct heap_node *first = heap_min(&own->by_time);
     const bool is_served = own->command || !list_empty(&own->in_due);
-    if (first) return min_u64(is_served ? RANGE_NEVER_MS : first->key, range_index_search_ms(own));
+    if (first)
+        return min_u64(is_served ? RANGE_NEVER_MS : time_of(first), range_index_search_ms(own));
     const bool has_none = own->horizon_ms == RANGE_NEVER_MS && list_empty(&own->in_searching);
     return has_none && replica->range_state.has_deadlines ? own->unmark_ms
                                                           : range_index_search_ms(own);

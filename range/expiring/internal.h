@@ -41,6 +41,7 @@ struct range_replica_expiring {
     struct range_replica *replica;
     struct bytesmap by_key;
     struct heap by_time;
+    uint32_t pushed; /* into that */
     uint64_t horizon_ms;
     struct heap_node alarm; /* in worker->expiring->alarms */
 
