@@ -99,5 +99,8 @@ uint64_t range_update_locks_held_since_us(const struct range_replica *replica, s
 /* Takes a pending command, which is in no list: it is proposed, now or later, or refused as LOCKED.
  */
 void range_update_locks_write(struct range_pending *pending, const struct txn_command *command);
+/* The holder of locks for update has just enqueued its whole commit. The writes that wait for it
+ * follow it into the log. */
+void range_update_locks_follow(struct range_replica *replica, const struct txn_command *commit);
 
 #endif

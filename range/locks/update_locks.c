@@ -389,8 +389,10 @@ static bool has_claim(const struct txn_wait_queue *queue, const struct txn_comma
     return false;
 }
 
+/* It overlooks the claims of `passed`, which may be NULL. */
 static const struct claim *find_obstacle(const struct range_replica *replica,
-                                         const struct txn_command *command) {
+                                         const struct txn_command *command,
+                                         const struct txn_id *passed) {
     if (txn_is_status_probe(command)) return NULL;
     /* The holder's commit may be waiting at the fence of this write. A gateway's is short-lived. */
     if (txn_command_holds_interval(command)) return NULL;
@@ -399,7 +401,8 @@ static const struct claim *find_obstacle(const struct range_replica *replica,
         if (command->ops[i].kind == TXN_OP_CLEAR) continue;
         const struct txn_wait_queue *queue =
             txn_wait_find(&replica->lock_waits->claims, command->ops[i].key);
-        if (queue && excludes_writes(holder_of(queue)) && !has_claim(queue, command))
+        if (queue && excludes_writes(holder_of(queue)) && !has_claim(queue, command) &&
+            !(passed && txn_id_equal(passed, &holder_of(queue)->id)))
             return holder_of(queue);
     }
     return NULL;
@@ -412,7 +415,7 @@ uint64_t range_update_locks_held_since_us(const struct range_replica *replica, s
 }
 
 void range_update_locks_write(struct range_pending *pending, const struct txn_command *command) {
-    const struct claim *holder = find_obstacle(pending->replica, command);
+    const struct claim *holder = find_obstacle(pending->replica, command, NULL);
     pending->state = holder ? RANGE_PENDING_LOCKED_COMMAND : RANGE_PENDING_WAITING;
     pending->since_us = pending->replica->worker->now_us;
     pending->has_claims = holder && (command->part || command->op_count > 1);
@@ -420,6 +423,33 @@ void range_update_locks_write(struct range_pending *pending, const struct txn_co
         range_propose_enqueue(pending);
     else
         wait(pending, lock_of(holder), !command->part && !range_pending_near_deadline(pending));
+}
+
+static bool writes_key(const struct txn_command *command, struct slice key) {
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (slice_equal(command->ops[i].key, key)) return true;
+    return false;
+}
+
+static bool waits_only_for(const struct range_pending *pending, const struct txn_id *holder) {
+    struct txn_command command;
+    enum status status =
+        txn_command_decode(pending->bytes, &pending->replica->worker->arena, &command);
+    ASSERT(status == STATUS_OK); /* it was decoded when it was admitted */
+    return !find_obstacle(pending->replica, &command, holder);
+}
+
+/* They share the commit's sync. Between two holders, the second would wait for one of their own. */
+void range_update_locks_follow(struct range_replica *replica, const struct txn_command *commit) {
+    LIST_FOR_EACH_SAFE (link, &replica->lock_waits->behind_claims.requests) {
+        struct range_pending *pending = range_pending_of(link);
+        if (pending->state == RANGE_PENDING_CLAIM) return;
+        const struct txn_lock met = range_pending_awaited(pending);
+        if (!writes_key(commit, met.key) || !waits_only_for(pending, &met.id)) continue;
+        range_pending_end_wait(pending);
+        pending->state = RANGE_PENDING_WAITING;
+        range_propose_enqueue(pending);
+    }
 }
 
 /* ---- for operators ---- */

@@ -385,6 +385,8 @@ static void admit_write(struct admission *call) {
         range_update_locks_write(pending, &command);
     else if (!command.part || !range_lock_wait_in_line(pending, &command))
         range_propose_enqueue(pending);
+    if (has_claims && call->request.holds_claims && !command.part)
+        range_update_locks_follow(call->replica, &command);
     if (command.part && command.part->phase == TXN_FINISH)
         range_lock_wait_hand_over(call->replica, command.part);
     if (command.part && command.part->early && command.part->commit_ts > 0)
