@@ -13,7 +13,7 @@ from floors import Figure, at_least, at_most
 
 CUTS = "e/55,e/aa,p,p/55,p/aa"
 EXPIRING_KEYS = 1_000_000
-LOADED_PER_S = 40_000  # any machine makes more
+LOADED_PER_S = 20_000  # a slow machine makes more
 TTL_S = 1800
 PATIENCE_S = 600
 

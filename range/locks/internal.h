@@ -27,6 +27,7 @@ struct range_replica_lock_waits {
     struct txn_id finishing;         /* its FINISH has come, and no group has followed it yet */
     struct buf unfenced_key;    /* the last one at which sleeping writes have waited for a fence */
     uint64_t unfenced_until_us; /* until then they are expected back */
+    uint64_t prewritten_us;     /* when the last prewrite came */
 };
 
 /* Announced commits that a worker remembers, and the keys of a get that may read their locks. */

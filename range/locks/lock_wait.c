@@ -235,6 +235,7 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
     const struct txn_part *part = command->part;
     uint32_t barriers = 0;
     if (part->phase != TXN_PREWRITE) return false;
+    replica->lock_waits->prewritten_us = replica->worker->now_us;
     if (txn_command_raises_fence(command))
         return range_fenced_writes_bar(replica, command, ret_detail);
     LIST_FOR_EACH (link, &replica->lock_waits->behind_locks.requests) {

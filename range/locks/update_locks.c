@@ -439,8 +439,25 @@ static bool waits_only_for(const struct range_pending *pending, const struct txn
     return !find_obstacle(pending->replica, &command, holder);
 }
 
+static bool has_one_key(const struct txn_command *commit) {
+    if (commit->op_count != 1) return false;
+    for (uint32_t i = txn_command_is_attempt(commit); i < commit->guard_count; i++)
+        if (commit->guards[i].end.len > 0 || !slice_equal(commit->guards[i].key, commit->ops->key))
+            return false;
+    return true;
+}
+
+/* A commit that waited for a lock on another key would be overtaken. */
+static bool may_meet_lock(const struct range_replica *replica) {
+    const struct range_descriptor *range = &replica->descriptor;
+    return replica->worker->now_us < replica->lock_waits->prewritten_us + RANGE_CLAIM_TTL_US ||
+           txn_locks_any_since(replica->worker->locks, slice_from_buf(&range->start),
+                               slice_from_buf(&range->end), UINT64_MAX);
+}
+
 /* They share the commit's sync. Between two holders, the second would wait for one of their own. */
 void range_update_locks_follow(struct range_replica *replica, const struct txn_command *commit) {
+    if (!has_one_key(commit) && may_meet_lock(replica)) return;
     LIST_FOR_EACH_SAFE (link, &replica->lock_waits->behind_claims.requests) {
         struct range_pending *pending = range_pending_of(link);
         if (pending->state == RANGE_PENDING_CLAIM) return;

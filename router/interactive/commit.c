@@ -160,6 +160,7 @@ static void on_commit(void *ctx, const struct router_reply *reply) {
     if (router_txn_is_server_end(reply->reason))
         router_txn_note_ended(txn, reply->reason, reply->text);
     txn->outcome.met_standby = reply->reason == REASON_STANDBY;
+    router_txn_end_turns(txn);
     if (is_all_released(txn, reply)) router_lock_set_clear(&txn->locks);
     if (code == ROUTER_OK && router_txn_has_key(txn) && txn->outcome.state == ROUTER_TXN_UNKNOWN)
         end_after_doubt_under_key(txn, reply);
@@ -250,7 +251,6 @@ static void send_commit(struct router_txn *txn) {
         txn->commit_done(txn->ctx, &txn->outcome);
         return;
     }
-    router_txn_end_turns(txn);
     /* A leader cannot tell by a scope whose locks these are. */
     const bool names_locks = txn->has_shortcuts || txn->locks_for_turns ||
                              txn->intervals.count > 0 ||

@@ -144,6 +144,7 @@ struct router_txn_view router_txn_view(const struct router_txn *txn) {
         .start_ts = router_txn_floats(txn) ? 0 : txn->start_ts,
         .contended_keys = txn->contended,
         .contended_count = txn->contended_count,
+        .waits_for_turn = txn->turns.held < txn->turns.count,
         .deadline_us = txn->deadline_us,
         .savepoint = txn->writes.serial,
         .memory_bytes = sizeof(*txn) + txn->arena.used_bytes + txn->call_arena.used_bytes +

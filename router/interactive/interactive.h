@@ -100,6 +100,7 @@ struct router_txn_view {
     /* The keys that it has locked for update, then those that it waits for; until its next step. */
     const struct slice *lock_keys;
     uint32_t lock_count;
+    bool waits_for_turn;
     struct router_interval_set intervals; /* that it has locked, or is locking */
     /* The last read was a scan, whose page must now be unchanged; until the next read. */
     bool has_guarded;

@@ -159,7 +159,9 @@ static void on_dated(void *ctx, const struct router_reply *stored) {
 }
 
 static void read_unlocked(struct router_txn *txn) {
-    if (router_txn_may_float(txn))
+    if (!router_txn_is_open(txn))
+        take_read(txn, &(struct router_reply){.code = ROUTER_INVALID});
+    else if (router_txn_may_float(txn))
         router_txn_submit(txn,
                           (struct router_request){.op = ROUTER_GET,
                                                   .is_dated = true,

@@ -45,6 +45,11 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
     struct router_txn *txn = ctx;
     struct router_lock_set *turns = &txn->turns;
     if (!router_txn_take_answer(txn)) return;
+    if (router_txn_is_server_end(reply->reason)) {
+        router_txn_note_ended(txn, reply->reason, reply->text);
+        txn->after_turns(txn);
+        return;
+    }
     const bool has_answer = reply->code == ROUTER_OK;
     if (has_answer)
         turns->held = (uint32_t)min_u64(turns->held + router_claims_held(reply), turns->count);

@@ -166,7 +166,8 @@ static void look(const struct rpc_activity *activity, struct rpc_activity_view *
     if (session->commits)
         view->state = RPC_ACTIVITY_COMMITTING;
     else if (session->state == TXN_SESSION_BUSY)
-        view->state = session->awaits_lock ? RPC_ACTIVITY_WAITING : RPC_ACTIVITY_ACTIVE;
+        view->state =
+            session->awaits_lock || txn.waits_for_turn ? RPC_ACTIVITY_WAITING : RPC_ACTIVITY_ACTIVE;
     view->idle_since_us = session->answered_us;
     for (uint32_t i = 0; i < txn.intervals.count; i++) {
         const struct router_locked_interval *locked = &txn.intervals.items[i];
@@ -242,7 +243,8 @@ static void send_heartbeat(struct txn_session *session) {
 static void on_renewal(struct rpc_timer *timer) {
     struct txn_session *session = CONTAINER_OF(timer, struct txn_session, renewal);
     renew_later(session);
-    if (!session->locks) {
+    const bool waits_for_turn = router_txn_view(session->txn).waits_for_turn;
+    if (!session->locks && !waits_for_turn) {
         send_heartbeat(session);
     } else if (is_idle_for_too_long(session)) {
         rpc_activity_log_end(&session->activity, REASON_IDLE);
@@ -251,7 +253,7 @@ static void on_renewal(struct rpc_timer *timer) {
         session->released = false;
         send_heartbeat(session);
         tell_locks(session, RANGE_CLAIM_RENEW);
-    } else if (session->awaits_lock) {
+    } else if (session->awaits_lock || waits_for_turn) {
         txn_session_end(
             session, ROUTER_TXN_UNAVAILABLE,
             SLICE_LITERAL("the client answered no ping while it waited for a lock; run the "

@@ -104,6 +104,20 @@ Test(range_update_locks, a_turn_that_becomes_a_lock_lasts_and_a_try_does_not_wai
     cr_assert_eq(acquire("b"), RANGE_CLAIM_WAITING);
 }
 
+Test(range_update_locks, a_waiting_write_follows_the_holders_commit_before_the_release) {
+    cr_assert_eq(acquire("a"), RANGE_CLAIM_HELD);
+    struct cluster_call *waiting = put("w");
+    cr_assert_not(cluster_await(cluster, waiting, MOMENT_US));
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("k")};
+    struct buf command = cluster_command(
+        &(struct txn_command){.request_id = SLICE_LITERAL("a"), .op_count = 1, .ops = &op});
+    struct cluster_call *commit = send((struct range_request){
+        .kind = RANGE_WRITE, .holds_claims = true, .command = slice_from_buf(&command)});
+    buf_done(&command);
+    cr_assert(code_of(commit) == RANGE_REPLY_OK && code_of(waiting) == RANGE_REPLY_OK);
+    cr_assert_gt(waiting->reply.outcome.commit_ts, commit->reply.outcome.commit_ts);
+}
+
 Test(range_update_locks, go_by_priority_then_as_they_came) {
     cr_assert_eq(acquire("a"), RANGE_CLAIM_HELD);
     cr_assert_eq(acquire("c"), RANGE_CLAIM_WAITING);

@@ -63,6 +63,14 @@ Test(turns, a_turn_that_fails_or_does_not_come_ends_nothing) {
     TRACED("acquire a;release a;commit ?a5 =a;");
 }
 
+Test(turns, an_operator_can_end_a_transaction_that_waits_for_one) {
+    begin_after_losing("a");
+    router_txn_read(txn, get_of("a"), false, on_read, NULL);
+    cr_assert(router_txn_view(txn).waits_for_turn);
+    reply_with((struct router_reply){.code = ROUTER_INVALID, .reason = REASON_ENDED});
+    cr_assert(!call.done && shown.reason == REASON_ENDED && state() == ROUTER_TXN_INVALID);
+}
+
 Test(turns, the_commit_locks_what_it_writes) {
     begin_in_turn();
     put("a", "1");
