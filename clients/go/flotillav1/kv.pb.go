@@ -5337,9 +5337,9 @@ func (m *PipeResponse) GetLeaving() bool {
 type Begin struct {
 	// The same for all attempts, of which one commits at most; left out: the router makes one. As a
 	// key it is the anchor: an id that begins with one of the transaction's keys saves a range. The
-	// router's own id begins with the first key of the TransactCall, if that has one. Leave it out of
-	// a first attempt that reads, and give later ones the id of its answer: the first attempt's gets
-	// then need no timestamp from placement.
+	// router's own id begins with the first key that the TransactCall reads, or else writes. Leave it
+	// out of a first attempt that reads, and give later ones the id of its answer: the first
+	// attempt's gets then need no timestamp from placement.
 	RequestId []byte `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// For the whole transaction; 0, and at most: 5 minutes.
 	TimeoutUs uint64 `protobuf:"varint,2,opt,name=timeout_us,json=timeoutUs,proto3" json:"timeout_us,omitempty"`

@@ -510,7 +510,8 @@ static struct slice first_key_of(const Flotilla__V1__TransactRequest *step) {
 }
 
 struct slice txn_steps_first_key(Flotilla__V1__TransactRequest *const *steps, size_t count) {
-    struct slice key = SLICE_EMPTY;
+    struct slice key =
+        count > 0 && is_read(steps[count - 1]) ? first_key_of(steps[count - 1]) : SLICE_EMPTY;
     for (size_t i = 0; i < count && key.len == 0; i++)
         key = first_key_of(steps[i]);
     return key;

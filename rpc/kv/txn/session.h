@@ -80,7 +80,7 @@ void txn_session_take(struct txn_session *session, Flotilla__V1__TransactRequest
 /* Answers with this outcome. The commit has not been sent. */
 void txn_session_end(struct txn_session *session, enum router_txn_state state, struct slice text);
 
-/* Of the first of these steps that has a key; empty: none has. */
+/* Of the read among these steps, or else of the first that has a key; empty: none has. */
 struct slice txn_steps_first_key(Flotilla__V1__TransactRequest *const *steps, size_t count);
 Flotilla__V1__Outcome *txn_outcome_to_proto(struct arena *arena,
                                             const struct router_txn_outcome *outcome);

@@ -37,8 +37,8 @@ const asBytes = ({ path }) => ({
 export class Relay extends EventEmitter {
   /** The steps of each message of the newest run, such as "begin+read". */
   trips = [];
+  /** That the cluster has answered with, as is the next. */
   requestIds = [];
-  /** That the cluster has answered with. */
   conflicts = 0;
 
   /**
@@ -67,10 +67,7 @@ export class Relay extends EventEmitter {
   /** Whether these steps are the ones to lose. */
   note(steps) {
     if (steps.length === 0) return this.emit("rollback") && false;
-    if (steps[0].begin) {
-      this.trips = [];
-      this.requestIds.push(steps[0].begin.requestId);
-    }
+    if (steps[0].begin) this.trips = [];
     this.trips.push(steps.map((step) => WORDS.find((word) => step[word]) ?? "read").join("+"));
     return Boolean(this.loses && steps.at(-1).commit);
   }
@@ -100,6 +97,8 @@ export class Relay extends EventEmitter {
     back.on("data", (bytes) => {
       const response = method.responseDeserialize(bytes);
       const answers = response.replies?.map(({ transact }) => transact) ?? [response];
+      this.requestIds.push(...answers.map((answer) => answer?.requestId ?? "")
+        .filter((id) => id.length > 0));
       const states = answers.map((answer) => answer?.outcome?.state);
       this.conflicts += states.filter((state) => state === "CONFLICT").length;
       if (losesAnswer && states.includes("COMMITTED")) lose();

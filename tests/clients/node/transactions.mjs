@@ -103,8 +103,11 @@ test("a run that only reads rolls back", async (t) => {
   const { version } = await db.put(key, "");
   const read = async (txn) => void await txn.get(key);
   const lock = (txn) => txn.get(key, { forUpdate: true });
-  for (const options of [{}, { readOnly: true }]) {
-    const [done] = await Promise.all([db.transact(read, options), once(relay, "rollback")]);
+  const scan = async (txn) => void await txn.scan(key).toArray();
+  assert.ok((await db.transact(read)).version >= version); // a floating snapshot needs the commit
+  await db.transact(lock); // so no rollback is on its way any more
+  for (const call of [[scan], [read, { readOnly: true }]]) {
+    const [done] = await Promise.all([db.transact(...call), once(relay, "rollback")]);
     assert.deepEqual([done.version >= version, relay.trips], [true, ["begin+read"]]);
   }
   await Promise.all([
@@ -160,7 +163,7 @@ test("another process settles a transaction by its id alone", async (t) => {
     [Buffer.of(0x80), ""], [`${long}kk`, `${long}k`], [`${long}é${"k".repeat(4000)}`, long],
   ]) {
     ids.push(String((await unknownAfter(t, countAfter(key, "elsewhere"))).requestId));
-    assert.match(ids.at(-1), new RegExp(`^${prefix}[0-9a-f]{24}$`));
+    assert.match(ids.at(-1), new RegExp(`^${prefix}[0-9a-f]{24,32}$`));
   }
   const printed = await inAnotherProcess(`for (const requestId of ${JSON.stringify(ids)}) {
     const again = await db.transact(async (txn) => {

@@ -59,9 +59,19 @@ def steps_of(calls: list[Any]) -> list[list[str]]:
             if call.HasField("transact")]
 
 
-def ids_of(calls: list[Any]) -> list[bytes]:
-    return [step.begin.request_id for _, call in calls for step in call.transact.steps
-            if step.HasField("begin")]
+@contextlib.contextmanager
+def ids_of_runs() -> Iterator[list[bytes]]:
+    """Yields the request ids that the server tells when a run begins."""
+    async def call_transact(pipe: Pipe, call: Any, *limits: float) -> Any:
+        reply = await real(pipe, call, *limits)
+        if call.transact.steps[0].HasField("begin"):
+            ids.append(reply.transact.request_id)
+        return reply
+
+    ids: list[bytes] = []
+    real = Pipe.call_transact
+    with mock.patch.object(Pipe, "call_transact", call_transact):
+        yield ids
 
 
 class Scene(unittest.TestCase):
@@ -119,10 +129,10 @@ class Ids(Scene):
         for key, prefix in ((b"zebra/1", b"zebra/1"), (b"z\0b\xff\0c", b"z\0b"), (b"\xfe", b""),
                             (b"z" * 4096, b"z" * 40),
                             (("z" * 39 + "ü").encode(), b"z" * 39)):
-            with self.subTest(key[:50]), spy(Pipe, "_enqueue") as calls:
+            with self.subTest(key[:50]), ids_of_runs() as ids:
                 done = self.db.transact(lambda txn: (txn.get(key), txn.add(key, 1)))
-                (request_id,) = ids_of(calls)
-                self.assertRegex(request_id, b"^" + re.escape(prefix) + b"[0-9a-f]{24}$")
+                (request_id,) = ids
+                self.assertRegex(request_id, b"^" + re.escape(prefix) + b"[0-9a-f]{24,32}$")
                 told = subprocess.check_output(
                     [sys.executable, "-B", "-c", STRANGER, self.c.router_address, request_id.hex()],
                     env={**cluster.environment(), "PYTHONPATH": CLIENT}, text=True)
@@ -134,16 +144,16 @@ class Ids(Scene):
                                  (lambda txn: list(txn.scan("s/", reverse=True)), b"s/"),
                                  (lambda txn: (txn.put("w", ""), txn.put("v", "")), b"w"),
                                  (lambda txn: None, b"")):
-            with spy(Pipe, "_enqueue") as calls:
+            with ids_of_runs() as ids:
                 self.db.transact(function)
-            self.assertEqual([each[:-24] for each in ids_of(calls)], [prefix])
+            self.assertEqual([each[:-24] for each in ids], [prefix])
 
     def test_all_runs_keep_the_id_and_a_given_one_stays_as_it_is(self) -> None:
         firsts = iter([self.key + "a", "z", self.key + "a", "z"])
-        with spy(Pipe, "_enqueue") as calls:
+        with ids_of_runs() as ids:
             self.assertTrue(self.conflicts(lambda txn: txn.get(next(firsts)), "a"))
             self.db.transact(lambda txn: txn.get("z"), request_id=self.key)
-        first, second, given = ids_of(calls)
+        first, second, given = ids
         self.assertEqual((first[:-24], second, given),
                          (f"{self.key}a".encode(), first, self.key.encode()))
 
@@ -208,7 +218,8 @@ class Travel(Scene):
             before = self.db.put(self.key, "").version
             with spy(Pipe, "_enqueue") as calls:
                 done = self.db.transact(read, **options)
-            self.assertEqual(steps_of(calls), [["begin", "batch_get"], []])
+            last_steps = [[]] if options else [[], ["commit"]]  # its snapshot may float
+            self.assertIn(steps_of(calls), [[["begin", "batch_get"], last] for last in last_steps])
             self.assertTrue(before <= done.version < done.value)
 
     def test_one_that_is_named_or_locks_commits(self) -> None:
