@@ -411,6 +411,7 @@ Test(range_tracked, a_restored_prefix_is_a_new_write_without_a_lease) {
     struct range_row original = back_up();
     site.config.prefix = SLICE_LITERAL("a");
     site.config.into = SLICE_LITERAL("h");
+    site.config.makes_permanent = true;
     site.stalls = true;
     site_begin();
     while (!site.report.begun)

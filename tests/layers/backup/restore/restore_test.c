@@ -480,6 +480,7 @@ static void back_up_deadlines(uint32_t cluster_version) {
 
 Test(backup_restore, a_prefix_leaves_out_only_the_keys_that_are_surely_overdue) {
     back_up_deadlines(CLUSTER_VERSION_NEWEST);
+    site.config.wall_ms = NOW_MS - 10000; /* timestamps are ahead */
     expect_run(STATUS_OK, "");
     cr_assert(site.report.keys == 2 && site.report.expired_keys == 1);
     cr_assert_eq(site.report.row_bytes, site.report.expected_bytes);
