@@ -238,7 +238,7 @@ func TestBadCallsChangeNothing(t *testing.T) {
 		errorOf(db.Put(ctx, "bad", nil, flotilla.RequestID(long))),
 		errorOf(db.Put(ctx, "bad", nil, flotilla.Result([]byte("without a key")))),
 		errorOf(db.PutWithTTL(ctx, "bad", nil, 0)),
-		errorOf(db.Write(ctx, steps{flotilla.WithTTL(flotilla.Add("bad", 1), time.Hour)})),
+		errorOf(db.Write(ctx, steps{flotilla.WithTTL(flotilla.Delete("bad"), time.Hour)})),
 		errorOf(db.Write(ctx, steps{flotilla.Operation{}})),
 		errorOf(db.Write(ctx, steps{flotilla.Add("bad", (*big.Int)(nil))})),
 		errorOf(db.Write(ctx, steps{flotilla.Add("bad", 1, flotilla.AtMost(least))})),

@@ -31,9 +31,9 @@ type relay struct {
 	conflicts atomic.Int32  // that the cluster has answered with
 	rollbacks chan struct{} // gets a value for each one on a pipe
 
-	mu     sync.Mutex
-	trips  []string // the steps of each message that has some, such as "begin+read"
-	begins []*kv.Begin
+	mu    sync.Mutex
+	trips []string // the steps of each message that has some, such as "begin+read"
+	ids   []string // that the cluster has answered with
 }
 
 func wordFor(step *kv.TransactRequest) string {
@@ -57,9 +57,6 @@ func (r *relay) note(steps ...*kv.TransactRequest) bool {
 	words := ""
 	for _, step := range steps {
 		words += "+" + wordFor(step)
-		if begin := step.GetBegin(); begin != nil {
-			r.begins = append(r.begins, begin)
-		}
 	}
 	r.trips = append(r.trips, words[1:])
 	commit := steps[len(steps)-1].GetCommit()
@@ -79,13 +76,10 @@ func (r *relay) lastRun() (trips []string) {
 	return trips
 }
 
-func (r *relay) requestIDs() (ids []string) {
+func (r *relay) requestIDs() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, begin := range r.begins {
-		ids = append(ids, string(begin.RequestId))
-	}
-	return ids
+	return append([]string{}, r.ids...)
 }
 
 func (r *relay) awaitRollback(t *testing.T) {
@@ -99,6 +93,11 @@ func (r *relay) awaitRollback(t *testing.T) {
 func (r *relay) count(answer *kv.TransactResponse) {
 	if answer.GetOutcome().GetState() == kv.Outcome_CONFLICT {
 		r.conflicts.Add(1)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if id := answer.GetRequestId(); len(id) > 0 {
+		r.ids = append(r.ids, string(id))
 	}
 }
 

@@ -82,9 +82,11 @@ func TestARunThatOnlyReadsRollsBack(t *testing.T) {
 	r := &relay{}
 	client, written := r.client(t), must(db.Put(ctx, "only-read", nil)).Version
 	read := func(txn *flotilla.Txn) error { return errorOf(txn.Get(ctx, "only-read")) }
+	fixed := func(txn *flotilla.Txn) error { return errorOf(txn.Snapshot().Get(ctx, "only-read")) }
+	equal(t, must(db.Transact(ctx, read)).Version >= written, true) // it may need the commit
 	for _, call := range []func() flotilla.Version{
 		func() flotilla.Version { return must(client.View(ctx, read)) },
-		func() flotilla.Version { return must(client.Transact(ctx, read)).Version },
+		func() flotilla.Version { return must(client.Transact(ctx, fixed)).Version },
 	} {
 		equal(t, []any{call() >= written, r.lastRun()}, "[true [begin+read]]")
 		r.awaitRollback(t)
