@@ -112,7 +112,8 @@ struct participant {
     bool refused;   /* it was evaluated, and a guard or an operation failed */
     bool stalled;   /* its range was silent: the next attempt waits until that has released it */
     bool recorded;  /* the anchor alone: it has answered with the outcome, which is final */
-    bool released_early; /* all its locks are gone, and its record is left */
+    bool finish_in_doubt; /* likewise: a FINISH may have arrived without an answer */
+    bool released_early;  /* all its locks are gone, and its record is left */
     uint64_t lock_ts;
     uint32_t number_count, next_number; /* results of its adds */
     txn_amount *numbers;

@@ -647,6 +647,7 @@ static void pass_over_anchor(struct participant *participant, struct slice detai
 
 static void on_finished(struct participant *participant, const struct router_reply *reply) {
     struct router_transaction *transaction = participant->transaction;
+    participant->finish_in_doubt |= reply->code == ROUTER_UNKNOWN || reply->was_in_doubt;
     if (reply->code != ROUTER_OK) return;
     const struct txn_outcome *outcome = reply->outcome;
     struct txn_lock lock;
@@ -670,7 +671,10 @@ static void on_finished(struct participant *participant, const struct router_rep
         transaction->commit_ts = 0;
         pass_over_anchor(participant, outcome->detail);
     } else {
-        keep_outcome(transaction, outcome); /* an earlier attempt has decided */
+        /* An earlier attempt has decided, or an earlier copy of this very step. */
+        keep_outcome(transaction, outcome);
+        if (transaction->client && participant->finish_in_doubt)
+            transaction->client->was_uncertain = true;
     }
 }
 

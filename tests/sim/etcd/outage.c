@@ -150,7 +150,10 @@ static void count_seats(struct sale *sale, struct sim_router *router) {
         keys[i] = slice_from_text(sale->buyers[i].seat_key);
         keys[BUYERS + i] = slice_from_text(sale->buyers[i].ticket_key);
     }
-    const struct router_request get = {.op = ROUTER_GET, .key_count = 2 * BUYERS, .keys = keys};
+    const struct router_request get = {.op = ROUTER_GET,
+                                       .key_count = 2 * BUYERS,
+                                       .keys = keys,
+                                       .deadline_us = sim_deadline_us(router, 5 * SIM_SECOND_US)};
     router_submit_narrowed(router->router, &get, sim_host_now_us(&router->host), on_counted, sale);
 }
 
