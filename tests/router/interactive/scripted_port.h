@@ -20,6 +20,7 @@ static struct buf trace;
 static uint64_t now_us = 1000;
 static struct {
     struct router_request request;
+    struct range_claim claim; /* a request only lends it */
     router_done_fn *done;
     void *ctx;
 } call;
@@ -62,6 +63,10 @@ static inline void submit(void *ctx, const struct router_request *request, route
     }
     cr_assert(!call.done);
     call.request = *request;
+    if (request->claim) {
+        call.claim = *request->claim;
+        call.request.claim = &call.claim;
+    }
     call.done = done;
     call.ctx = done_ctx;
 }
