@@ -18,7 +18,7 @@ _Static_assert(ROUTER_ONCE_KEY_BYTES_MAX == 256 && ROUTER_ONCE_FINGERPRINT_BYTES
                    TXN_REQUEST_ID_BYTES_MAX == 64 && ROUTER_TXN_TIMEOUT_US_MAX == 5 * 60000000 &&
                    ROUTER_HOLD_ENDS_MAX == 16 && TXN_KEY_BYTES_MAX == 4096,
                "texts of this file name the limits");
-_Static_assert(ROUTER_TXN_CONTENDED_KEYS_MAX == 16, "and this one");
+_Static_assert(ROUTER_TXN_CONTENDED_KEYS_MAX == 16, "check_options names this limit");
 
 /* ---- life ---- */
 

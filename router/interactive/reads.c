@@ -158,6 +158,7 @@ static void on_dated(void *ctx, const struct router_reply *stored) {
         take_read(txn, stored);
 }
 
+/* The transaction may have ended while it waited for its turns; take_read then tells why. */
 static void read_unlocked(struct router_txn *txn) {
     if (!router_txn_is_open(txn))
         take_read(txn, &(struct router_reply){.code = ROUTER_INVALID});
