@@ -86,6 +86,7 @@ Test(turns, a_commit_that_would_wait_gives_them_up_and_notes_the_key) {
     put("a", "1");
     put("b", "1");
     commit();
+    cr_assert(call.claim.only_tries);
     grant("HW");
     TRACED("acquire ab;release ab;commit ?a5 ?b5 =a =b;");
     cr_assert_eq(call.request.claim_age, 0);
@@ -95,7 +96,9 @@ Test(turns, a_commit_that_would_wait_gives_them_up_and_notes_the_key) {
 Test(turns, so_does_a_lock_for_update) {
     begin_in_turn();
     want("c");
+    cr_assert(call.claim.only_tries);
     grant("W");
+    cr_assert_not(call.claim.only_tries);
     TRACED("acquire c;release a;acquire c;");
     grant("H");
     serve("c", "", 6);
