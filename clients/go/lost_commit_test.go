@@ -79,7 +79,7 @@ func TestAnotherProcessSettlesATransactionByItsIDAlone(t *testing.T) {
 		"\x80": "", long + "kk": long + "k", long + "é" + strings.Repeat("k", 4000): long}
 	for key, prefix := range prefixes {
 		id := unknownAfter(t, &relay{delivers: true}, countAfter(key, "elsewhere")).RequestID
-		if !regexp.MustCompile("^" + prefix + "[0-9a-f]{24,32}$").MatchString(id) {
+		if !regexp.MustCompile("^" + prefix + "[0-9a-f]{24}$").MatchString(id) {
 			t.Errorf("the id after the key %q is %q", key, id)
 		}
 		other := exec.Command(os.Args[0])

@@ -274,7 +274,7 @@ static void wait_for_router(struct txn_session *session, size_t step_bytes) {
 
 static void begin(struct txn_session *session, const Flotilla__V1__Begin *message,
                   struct slice first_key) {
-    char fresh[33];
+    char fresh[24 + 1];
     struct router_txn_options options = {.request_id = rpc_slice_from_bytes(message->request_id),
                                          .timeout_us = message->timeout_us,
                                          .call_timeout_us = message->step_timeout_us,
@@ -287,8 +287,8 @@ static void begin(struct txn_session *session, const Flotilla__V1__Begin *messag
     options.scope = rpc_slice_from_bytes(message->scope);
     options.same_steps = message->same_steps;
     if (options.request_id.len == 0) {
-        snprintf(fresh, sizeof(fresh), "%016" PRIx64 "%016" PRIx64, prng_seed_from_system(),
-                 prng_seed_from_system());
+        snprintf(fresh, sizeof(fresh), "%016" PRIx64 "%08" PRIx32, prng_seed_from_system(),
+                 (uint32_t)prng_seed_from_system());
         options.request_id = slice_from_text(fresh);
         options.fresh_id = options.is_first_attempt = true;
     }

@@ -163,7 +163,7 @@ test("another process settles a transaction by its id alone", async (t) => {
     [Buffer.of(0x80), ""], [`${long}kk`, `${long}k`], [`${long}é${"k".repeat(4000)}`, long],
   ]) {
     ids.push(String((await unknownAfter(t, countAfter(key, "elsewhere"))).requestId));
-    assert.match(ids.at(-1), new RegExp(`^${prefix}[0-9a-f]{24,32}$`));
+    assert.match(ids.at(-1), new RegExp(`^${prefix}[0-9a-f]{24}$`));
   }
   const printed = await inAnotherProcess(`for (const requestId of ${JSON.stringify(ids)}) {
     const again = await db.transact(async (txn) => {

@@ -132,7 +132,7 @@ class Ids(Scene):
             with self.subTest(key[:50]), ids_of_runs() as ids:
                 done = self.db.transact(lambda txn: (txn.get(key), txn.add(key, 1)))
                 (request_id,) = ids
-                self.assertRegex(request_id, b"^" + re.escape(prefix) + b"[0-9a-f]{24,32}$")
+                self.assertRegex(request_id, b"^" + re.escape(prefix) + b"[0-9a-f]{24}$")
                 told = subprocess.check_output(
                     [sys.executable, "-B", "-c", STRANGER, self.c.router_address, request_id.hex()],
                     env={**cluster.environment(), "PYTHONPATH": CLIENT}, text=True)
