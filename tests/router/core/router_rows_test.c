@@ -258,6 +258,30 @@ Test(router_rows, a_scan_gathers_rows_over_ranges_and_empty_pieces) {
     expect_rows(scan, "zmlkjiha", "");
 }
 
+Test(router_rows, a_get_whose_moment_would_show_an_overdue_key_starts_over) {
+    struct result *get = wire_get("ha");
+    wire_ok(take_keys("a"));
+    REPLY(take_keys("h"), AGAIN);
+    struct sent *again = take_keys("a");
+    cr_assert_eq(again->request.at, RANGE_AT_NOW);
+    wire_ok(again);
+    wire_ok(take_keys("h"));
+    expect_rows(get, "ha", "");
+}
+
+Test(router_rows, a_scan_starts_over_for_overdue_keys_only_until_it_has_dropped_a_megabyte) {
+    struct result *scan = SCAN(.byte_limit = ROUTER_REPLY_BYTES_MAX);
+    for (int start = 0; start < 3; start++) {
+        struct sent *first = TAKE(1);
+        cr_assert_eq(first->request.at, RANGE_AT_NOW);
+        struct range_reply reply = page(first, "a", "");
+        reply.rows[0].value = wire_bytes('a', 600000);
+        wire_reply(first, reply);
+        REPLY(TAKE(1), AGAIN);
+    }
+    expect_rows(scan, "a", "g");
+}
+
 Test(router_rows, a_scan_tells_its_progress_at_the_deadline) {
     wire.timeout_us = MS;
     struct result *scan = SCAN(.reverse = false);
