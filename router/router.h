@@ -200,6 +200,7 @@ struct router_request {
     bool per_range;
     /* GET, LINEARIZABLE: the reply has `since_ts` and `until_ts`, or else the `as_of` of now. */
     bool is_dated;
+    bool is_part; /* `is_dated`: of a client's batch, whose `until_ts` may be of any age */
     /* LINEARIZABLE, which is then read `per_range`, and READ_AT: the nearest replica is asked, and
      * the leader only if that one cannot answer. */
     bool follower;

@@ -61,6 +61,8 @@ type Client struct {
 	stop    context.CancelFunc
 	cluster atomic.Pointer[cluster] // the one in use
 	pace    pace
+
+	partsRestUntil atomic.Pointer[time.Time] // see partsRest
 }
 
 // New checks the configuration and returns a client, which connects when it is first needed. With

@@ -75,7 +75,15 @@ func newLeaders(cl *cluster) *leaders {
 func (ls *leaders) enter(key string) *link {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	node := ls.spans.find(key)
+	l := ls.routeTo(ls.spans.find(key))
+	if l != nil {
+		l.users.Add(1)
+	}
+	return l
+}
+
+// routeTo returns the open route to a node, or else nil and dials it. The caller holds ls.mu.
+func (ls *leaders) routeTo(node uint64) *link {
 	if node == 0 {
 		return nil
 	}
@@ -84,7 +92,6 @@ func (ls *leaders) enter(key string) *link {
 		return nil
 	}
 	if l := ls.open[node]; l != nil {
-		l.users.Add(1)
 		return l
 	}
 	for address, r := range ls.routes {

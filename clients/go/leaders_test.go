@@ -25,6 +25,7 @@ type node struct {
 	isFrozen, isLeaving atomic.Bool
 	pipes, calls        atomic.Int32
 	lateHints           chan *kv.Hint // each goes out as the reply to a call that was given up
+	parts               atomic.Pointer[partScript]
 	server              *grpc.Server
 	address             net.Addr
 }
@@ -54,6 +55,8 @@ func (n *node) reply(call *kv.PipeCall) *kv.PipeReply {
 	switch {
 	case call.GetScan() != nil:
 		reply.Response = &kv.PipeReply_Scan{Scan: &kv.ScanResponse{AsOf: n.id}}
+	case n.parts.Load() != nil:
+		n.parts.Load().answer(n, call.GetBatchGet(), reply)
 	case call.GetTransact() != nil:
 		reply.Response = &kv.PipeReply_Transact{Transact: &kv.TransactResponse{
 			Outcome: &kv.Outcome{State: kv.Outcome_COMMITTED, Version: n.id}}}

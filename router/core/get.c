@@ -97,7 +97,7 @@ bool router_get_begin(struct router_call *call, const struct router_request *req
     for (uint32_t i = 0; i < count; i++)
         call->keys[i] = arena_copy(&call->arena, request->keys[i]);
     want_all(call);
-    if (request->is_dated) router_get_parts_date(call);
+    if (request->is_dated) router_get_parts_date(call, request->is_part);
     return true;
 }
 

@@ -7,8 +7,8 @@
  * part shows.
  *
  * The moment may be old, and other ranges may have later writes that the client knows of. So it is
- * told only to a transaction, which minds that (interactive/floating.h), and a get that cannot be
- * answered whole begins again as a snapshot. */
+ * told only to those who mind that: a transaction (interactive/floating.h), and a client that joins
+ * parts in this way itself. A get that cannot be answered whole begins again as a snapshot. */
 #include "base/numbers.h"
 #include "router/core/operations.h"
 
@@ -30,10 +30,12 @@ void router_get_parts_note_snapshot(const struct router_call *call) {
     call->router->snapshot_us = call->router->now_us;
 }
 
-void router_get_parts_date(struct router_call *call) {
+void router_get_parts_date(struct router_call *call, bool may_be_old) {
     const struct router *router = call->router;
-    if (router->snapshot_ts == 0 || router->now_us > router->snapshot_us + FLOOR_AGE_US ||
-        router->now_us < router->standby_until_us || !router_get_parts_begin(call)) {
+    const bool is_recent =
+        router->snapshot_ts > 0 && router->now_us <= router->snapshot_us + FLOOR_AGE_US;
+    if (!(is_recent || may_be_old) || router->now_us < router->standby_until_us ||
+        !router_get_parts_begin(call)) {
         (void)router_call_make_snapshot(call); /* its mode tells */
         return;
     }

@@ -24,7 +24,7 @@ bool router_get_parts_begin(struct router_call *call);
 /* The call's first range has made its timestamp. */
 void router_get_parts_note_snapshot(const struct router_call *call);
 /* Of a new get that `is_dated`. It may become a snapshot instead. */
-void router_get_parts_date(struct router_call *call);
+void router_get_parts_date(struct router_call *call, bool may_be_old);
 /* Sets the timestamps of a get's answer. */
 void router_get_parts_tell(const struct router_call *call, struct router_reply *reply);
 void router_get_parts_note(const struct router_part *part, const struct range_reply *reply);

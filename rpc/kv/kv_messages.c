@@ -431,7 +431,9 @@ enum status kv_request_from_proto(struct arena *arena, const Flotilla__V1__PipeC
     case FLOTILLA__V1__PIPE_CALL__REQUEST_BATCH_GET:
         read_keys(arena, call->batch_get->keys, call->batch_get->n_keys, &request);
         request.per_range = call->batch_get->per_range;
-        request.is_dated = call->batch_get->mode == FLOTILLA__V1__READ_MODE__READ_MODE_DATED;
+        request.is_part = call->batch_get->mode == FLOTILLA__V1__READ_MODE__READ_MODE_PART;
+        request.is_dated =
+            request.is_part || call->batch_get->mode == FLOTILLA__V1__READ_MODE__READ_MODE_DATED;
         sound = read_mode(request.is_dated ? FLOTILLA__V1__READ_MODE__READ_MODE_LINEARIZABLE
                                            : call->batch_get->mode,
                           call->batch_get->at, call->batch_get->max_age_ms, &request, error) &&

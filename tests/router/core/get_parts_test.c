@@ -90,6 +90,19 @@ Test(router_get_parts, a_get_that_does_not_fit_becomes_a_snapshot) {
     cr_assert_eq(answer.as_of, fake.next_ts - 1);
 }
 
+Test(router_get_parts, a_clients_part_is_dated_without_a_timestamp) {
+    const struct slice keys[] = {SLICE_LITERAL("a"), SLICE_LITERAL("q")};
+    struct router_request request = {
+        .op = ROUTER_GET, .key_count = 2, .keys = keys, .narrowed = true, .is_dated = true};
+    for (int is_part = 1; is_part >= 0; is_part--) {
+        request.is_part = is_part;
+        fake_submit(&fake, &request, &answer);
+        fake_run(&fake, fake.now_us + FAKE_SECOND);
+        cr_assert_str_eq(answer.rows, "a=1,q=3,");
+        cr_assert_eq(answer.as_of, is_part ? 0 : fake.next_ts - 1);
+    }
+}
+
 Test(router_get_parts, a_cluster_that_is_not_finalized_reads_a_snapshot) {
     fake_new_router(&fake);
     router_set_cluster_version(fake.router, CLUSTER_VERSION_OLDEST);
