@@ -50,7 +50,10 @@ static void add_time(struct table *table, uint64_t us) {
 static void add_keys(struct table *table, const struct rpc_activity_listed *activity) {
     const struct rpc_activity_key *first = &activity->keys[0];
     struct buf cell = {0};
-    buf_append(&cell, activity->shown_count > 0 ? first->start : SLICE_LITERAL("-"));
+    if (activity->version > 0)
+        buf_printf(&cell, "all, at %" PRIu64, activity->version);
+    else
+        buf_append(&cell, activity->shown_count > 0 ? first->start : SLICE_LITERAL("-"));
     if (activity->shown_count > 0 && first->is_interval) {
         buf_printf(&cell, "..");
         buf_append(&cell, first->end);
@@ -88,6 +91,7 @@ cJSON *activity_add_json(cJSON *list, const struct activity_server *server,
     json_add_escaped(object, "server_address", slice_from_text(server->address));
     json_add_u64(object, "age_ms", activity->age_us / 1000);
     json_add_u64(object, "idle_ms", activity->idle_us / 1000);
+    if (activity->version > 0) json_add_u64(object, "version", activity->version);
     json_add_u64(object, "key_count", activity->key_count);
     cJSON *keys = json_add_array(object, "keys");
     for (uint32_t i = 0; i < activity->shown_count; i++) {

@@ -23,6 +23,7 @@ static struct rpc_activity_listed read_activity(const Flotilla__V1__OpenActivity
         .client = rpc_caller_from_proto(from->client),
         .age_us = from->age_us,
         .idle_us = from->idle_us,
+        .version = from->version,
         .key_count = from->key_count,
         .shown_count = (uint32_t)min_u64(from->n_keys, RPC_ACTIVITY_KEYS_MAX)};
     for (uint32_t i = 0; i < activity.shown_count; i++)

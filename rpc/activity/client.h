@@ -16,6 +16,7 @@ struct rpc_activity_listed {
     bool roams;
     struct caller client;
     uint64_t age_us, idle_us;
+    uint64_t version; /* of a snapshot; else 0 */
     uint32_t key_count, shown_count;
     struct rpc_activity_key keys[RPC_ACTIVITY_KEYS_MAX]; /* `shown_count` of them */
 };

@@ -77,6 +77,7 @@ write_activity(struct page *page, const struct rpc_activity *activity, uint64_t 
     if (view.state == RPC_ACTIVITY_IDLE)
         message->idle_us = now_us - min_u64(view.idle_since_us, now_us);
     message->key_count = view.key_count;
+    message->version = view.version;
     message->n_keys = min_u64(view.key_count, RPC_ACTIVITY_KEYS_MAX);
     message->keys = ARENA_NEW_ARRAY(&page->arena, Flotilla__V1__ActivityKey *, message->n_keys);
     for (size_t i = 0; i < message->n_keys; i++)

@@ -41,6 +41,7 @@ struct rpc_activity_key {
 struct rpc_activity_view {
     enum rpc_activity_state state;
     uint64_t idle_since_us; /* IDLE */
+    uint64_t version;       /* of a SNAPSHOT */
     uint32_t key_count;     /* may be more than `keys` has */
     struct rpc_activity_key keys[RPC_ACTIVITY_KEYS_MAX];
 };

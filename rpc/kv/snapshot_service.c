@@ -166,6 +166,7 @@ static void on_timer(struct rpc_timer *timer) {
 /* The server cannot tell whether the version is being read, so a snapshot is never idle. */
 static void look(const struct rpc_activity *activity, struct rpc_activity_view *view) {
     view->state = RPC_ACTIVITY_ACTIVE;
+    view->version = CONTAINER_OF(activity, struct snapshot, activity)->version;
 }
 
 static void end_for_operator(struct rpc_activity *activity) {

@@ -108,7 +108,9 @@ class HeldSnapshot(unittest.TestCase):
             self.assertEqual(self.db.get("key", at=shared.version).text, "c")
         self.assertEqual([driver.ask("?") for driver in drivers], ["held"] * len(drivers))
 
-        for activity in self.snapshots(len(versions)):
+        activities = self.snapshots(len(versions))
+        self.assertCountEqual([int(each["version"]) for each in activities], versions.values())
+        for activity in activities:
             self.c.admin("activity", "end", activity["id"])
         for driver in drivers:
             self.assertEqual(wait_until("the client hears of it", lambda: driver.ask("?").replace(
