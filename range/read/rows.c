@@ -17,7 +17,7 @@
 /* So many reads that miss the cache cost a turn as much as all the steps of one read. Each searches
  * every level in vain, takes a snapshot, and comes back to be answered. */
 #define MISSES_PER_READ 64U
-/* The share of gets that miss is averaged over so many, and counted in parts of the whole. */
+/* The share of reads that miss is averaged over so many, and counted in parts of the whole. */
 #define RECENT_GETS 64U
 #define ALL_MISS 65536U
 #define GETS_PER_PROBE 16U
@@ -240,7 +240,8 @@ static void free_scan(struct range_disk_read *base) {
 }
 
 static bool scan_from_disk(struct range_replica *replica, struct range_client *client,
-                           const struct range_reply *reply, const struct range_scan *scan) {
+                           const struct range_reply *reply, const struct range_scan *scan,
+                           bool is_uncached) {
     static const struct range_disk_read_type type = {run_scan, send_scan, free_scan};
     if (!range_slow_read_admit(replica->worker, client, reply->call_id)) return false;
     struct slow_scan *slow = MEMORY_NEW(struct slow_scan);
@@ -248,7 +249,7 @@ static bool scan_from_disk(struct range_replica *replica, struct range_client *c
     slow->read.base.type = &type;
     slow->read.base.parts = 1;
     slow->read.reply = *reply;
-    slow->read.uncached = range_slow_read_is_pass(replica->worker, scan);
+    slow->read.uncached = is_uncached || range_slow_read_is_pass(replica->worker, scan);
     slow->scan = *scan;
     slow->basis = range_keep_basis(replica, scan->at);
     if (reply->count_only) slow->counted = range_counted_key(replica, scan);
@@ -268,7 +269,8 @@ static void charge_turn(struct range_worker *worker, uint64_t steps, enum status
 }
 
 /* A miss searches every level twice, which costs more than its read from the page cache. So while a
- * fifth of the gets miss, they go to a quick pool at once. A few still find out if that holds. */
+ * fifth of the reads miss, they go to a quick pool at once, and a scan keeps no block. A few still
+ * find out if that holds, and fill the cache. */
 static bool skips_cache(struct range_worker *worker) {
     return worker->reads->misses > ALL_MISS / 5 && ++worker->reads->gets % GETS_PER_PROBE != 0 &&
            range_disk_is_quick(worker);
@@ -387,9 +389,11 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
         range_client_reply(worker, client, &filled);
         return true;
     }
+    if (skips_cache(worker)) return scan_from_disk(replica, client, reply, scan, true);
     uint64_t steps;
     enum status status = read_page_at_once(replica, scan, &filled, &steps);
-    if (status == STATUS_BUSY) return scan_from_disk(replica, client, reply, scan);
+    note_lookup(worker->reads, status);
+    if (status == STATUS_BUSY) return scan_from_disk(replica, client, reply, scan, false);
     if (status != STATUS_OK) range_worker_fatal(worker, "scan", range_replica_id(replica), status);
     range_rows_count_page(replica, scan, &filled, steps);
     range_slow_read_note_page(worker, scan, &filled, 0);
