@@ -26,6 +26,7 @@ const (
 	// calls cause no storm of connections.
 	sparedTime  = 500 * time.Millisecond
 	windowBytes = 4 << 20
+	readBytes   = 256 << 10 // of one system call; the default makes 32 of them for a page
 )
 
 // A cluster is the addresses of one cluster, and the link to the one in use.
@@ -251,6 +252,7 @@ func (l *link) dial() error {
 		grpc.WithDisableRetry(),
 		grpc.WithInitialWindowSize(windowBytes),
 		grpc.WithInitialConnWindowSize(windowBytes),
+		grpc.WithReadBufferSize(readBytes),
 		grpc.WithKeepaliveParams(pings),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)))
 	return err

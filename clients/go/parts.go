@@ -22,57 +22,59 @@ const (
 
 // A part has the keys of a batch that one server is asked for.
 type part struct {
-	places   []int // of its keys in the batch
-	keys     []string
-	leaderOf *string // nil: it goes home
-	answer   *kv.BatchGetResponse
-	err      error
+	node   uint64 // 0: it goes home
+	places []int  // of its keys in the batch
+	answer *kv.BatchGetResponse
+	err    error
 }
 
 // cut groups the keys by the open routes to their leaders. All others form one part.
 func (ls *leaders) cut(keys []string) []*part {
-	nodes, counts := make([]uint64, len(keys)), map[uint64]int{}
 	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	var led []*part
 	for place, key := range keys {
-		nodes[place] = ls.spans.find(key)
-		counts[nodes[place]]++
+		node := ls.spans.find(key)
+		at := len(led) - 1
+		for at >= 0 && led[at].node != node {
+			at--
+		}
+		if at < 0 {
+			at, led = len(led), append(led, &part{node: node, places: make([]int, 0, partedKeysMin)})
+		}
+		led[at].places = append(led[at].places, place)
 	}
-	for node, count := range counts {
-		if count < leaderKeysMin || ls.routeTo(node) == nil {
-			delete(counts, node)
+	home, parts := &part{}, led[:0]
+	for _, p := range led {
+		if len(p.places) >= leaderKeysMin && ls.routeTo(p.node) != nil {
+			parts = append(parts, p)
+		} else {
+			home.places = append(home.places, p.places...)
 		}
 	}
-	ls.mu.Unlock()
-	var parts []*part
-	byNode := map[uint64]*part{}
-	for place, node := range nodes {
-		if counts[node] == 0 {
-			node = 0
-		}
-		p := byNode[node]
-		if p == nil {
-			p = &part{places: make([]int, 0, len(keys)), keys: make([]string, 0, len(keys))}
-			if node != 0 {
-				p.leaderOf = &keys[place]
-			}
-			byNode[node], parts = p, append(parts, p)
-		}
-		p.places, p.keys = append(p.places, place), append(p.keys, keys[place])
+	if len(home.places) > 0 {
+		parts = append(parts, home)
 	}
 	return parts
 }
 
 // readParts asks for all parts at once: for their newest rows, or for those at a version.
-func (c *Client) readParts(ctx context.Context, parts []*part, at uint64) {
+func (c *Client) readParts(ctx context.Context, keys [][]byte, parts []*part, at uint64) {
 	var running sync.WaitGroup
 	read := func(p *part) {
 		defer running.Done()
-		request := &kv.BatchGetRequest{At: at, Keys: keyBytes(p.keys)}
+		request := &kv.BatchGetRequest{At: at, Keys: make([][]byte, len(p.places))}
+		for i, place := range p.places {
+			request.Keys[i] = keys[place]
+		}
 		if at == 0 {
 			request.Mode = kv.ReadMode_READ_MODE_PART
 		}
 		a := c.reading(ctx)
-		a.leaderOf = p.leaderOf
+		if p.node != 0 {
+			first := string(request.Keys[0])
+			a.leaderOf = &first
+		}
 		reply, err := a.piped(&kv.PipeCall{Request: &kv.PipeCall_BatchGet{BatchGet: request}})
 		p.answer, p.err = reply.GetBatchGet(), err
 	}
@@ -92,7 +94,7 @@ func areWhole(parts []*part) (bool, error) {
 		if p.err != nil && !errors.Is(p.err, ErrInvalid) {
 			return false, p.err
 		}
-		whole = whole && len(p.answer.GetResults()) == len(p.keys)
+		whole = whole && len(p.answer.GetResults()) == len(p.places)
 	}
 	return whole, nil
 }
@@ -125,16 +127,15 @@ func (c *Client) mayCut(keys []string) bool {
 
 // getInParts returns no rows and no error if the batch has to be read whole.
 func (c *Client) getInParts(ctx context.Context, keys []string) ([]*Row, error) {
-	parts := c.cluster.Load().leaders.cut(keys)
-	c.readParts(ctx, parts, 0)
+	parts, asked := c.cluster.Load().leaders.cut(keys), keyBytes(keys)
+	c.readParts(ctx, asked, parts, 0)
 	whole, err := areWhole(parts)
 	if whole {
 		if moment, behind := lagging(parts); len(behind) > 0 {
-			wereSnapshots := behind[0].answer.AsOf != 0
-			if wereSnapshots {
+			if isSnapshot := behind[0].answer.AsOf != 0; isSnapshot {
 				c.restParts()
 			}
-			c.readParts(ctx, behind, moment)
+			c.readParts(ctx, asked, behind, moment)
 			whole, err = areWhole(behind)
 		}
 	}
@@ -148,7 +149,7 @@ func (c *Client) getInParts(ctx context.Context, keys []string) ([]*Row, error) 
 	rows := make([]*Row, len(keys))
 	for _, p := range parts {
 		for i, result := range p.answer.Results {
-			rows[p.places[i]] = rowOf(p.keys[i], result)
+			rows[p.places[i]] = rowOf(keys[p.places[i]], result)
 		}
 	}
 	return rows, nil

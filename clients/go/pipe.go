@@ -146,6 +146,9 @@ func (p *pipe) run() {
 		p.owedSince.Store(nil)
 		p.noteRouting(&message)
 		p.deliver(message.Replies)
+		if message.Coming != nil {
+			p.announce(message.Coming)
+		}
 		if message.Leaving {
 			p.link.retire()
 		}

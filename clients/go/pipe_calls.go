@@ -28,12 +28,16 @@ type pipedCall struct {
 	pipe    *pipe
 	id      uint64
 	isUnary bool
-	replies chan *kv.PipeReply // has room for a heartbeat, the reply, and a nil that only wakes
+	replies chan *kv.PipeReply    // has room for a heartbeat, the reply, and a nil that only wakes
+	coming  chan *kv.ScanResponse // nil: nobody waits for the announcement of its page
 
 	packed    []byte // nil once it may have been sent
 	isQuick   bool   // its caller has no timer, and does not watch the pipe
 	wasTicked bool
 }
+
+// Under comingKey, the context of a scan may have a channel for the announcements of its page.
+type comingKey struct{}
 
 // call makes one attempt, and waits for its reply.
 func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
@@ -54,6 +58,9 @@ func (p *pipe) begin(ctx context.Context, request *kv.PipeCall, timeout time.Dur
 	}
 	c := &pipedCall{pipe: p, id: p.ids.Add(1), isUnary: request.GetUnary() != nil,
 		replies: make(chan *kv.PipeReply, 3), isQuick: isQuick}
+	if request.GetScan() != nil {
+		c.coming, _ = ctx.Value(comingKey{}).(chan *kv.ScanResponse)
+	}
 	packed, err := packCall(&kv.PipeCall{Id: c.id, TimeoutUs: uint64(timeout.Microseconds()) + 1,
 		Request: request.Request})
 	if err != nil {
@@ -163,6 +170,18 @@ func (p *pipe) deliver(replies []*kv.PipeReply) {
 		if c != nil {
 			delete(p.waiting, reply.Id)
 			c.replies <- reply
+		}
+	}
+}
+
+// announce tells a scan where its page will end. It never blocks.
+func (p *pipe) announce(head *kv.PipeReply) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if c := p.waiting[head.Id]; c != nil && head.GetScan() != nil {
+		select {
+		case c.coming <- head.GetScan():
+		default:
 		}
 	}
 }

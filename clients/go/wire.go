@@ -33,6 +33,8 @@ const (
 	wireBits    = 3
 )
 
+const itemsAtOnce = 255 // of a list, at most
+
 var errMalformed = errors.New("a message of the pipe is malformed")
 
 // pipeCodec lets a pipe send and receive bytes. Those that grpc-go gives to a codec of this kind are
@@ -106,23 +108,25 @@ func (f *fields) varintAt(at int) (uint64, int) {
 // leave lets the stubs merge the present field into a message.
 func (f *fields) leave(into proto.Message) { f.err = proto.UnmarshalMerge(f.whole, into) }
 
-// parseList parses a message whose first field is a list. The items share one allocation.
+// parseList parses a message whose first field is a list. The items share few allocations.
 func parseList[Item any](data []byte, rest proto.Message,
 	parse func([]byte, *Item) error) ([]*Item, error) {
-	count := 0
-	for f := (fields{rest: data}); f.next(); {
-		if f.isList {
-			count++
-		}
-	}
-	items, list := make([]Item, count), make([]*Item, 0, count)
+	var items []Item
+	var list []*Item
 	f := fields{rest: data}
 	for f.next() {
 		if !f.isList {
 			f.leave(rest)
 			continue
 		}
-		item := &items[len(list)]
+		if len(items) == 0 { // the others are likely to be as large as this one
+			items = make([]Item, 1+lesser(len(f.rest)/len(f.whole), itemsAtOnce))
+			if list == nil {
+				list = make([]*Item, 0, len(items))
+			}
+		}
+		item := &items[0]
+		items = items[1:]
 		list = append(list, item)
 		f.err = parse(f.bytes, item)
 	}

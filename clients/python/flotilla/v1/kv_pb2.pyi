@@ -721,14 +721,16 @@ class PipeRequest(_message.Message):
     def __init__(self, calls: _Optional[_Iterable[_Union[PipeCall, _Mapping]]] = ...) -> None: ...
 
 class PipeResponse(_message.Message):
-    __slots__ = ["leaving", "replies", "serving"]
+    __slots__ = ["coming", "leaving", "replies", "serving"]
+    COMING_FIELD_NUMBER: _ClassVar[int]
     LEAVING_FIELD_NUMBER: _ClassVar[int]
     REPLIES_FIELD_NUMBER: _ClassVar[int]
     SERVING_FIELD_NUMBER: _ClassVar[int]
+    coming: PipeReply
     leaving: bool
     replies: _containers.RepeatedCompositeFieldContainer[PipeReply]
     serving: bool
-    def __init__(self, replies: _Optional[_Iterable[_Union[PipeReply, _Mapping]]] = ..., serving: bool = ..., leaving: bool = ...) -> None: ...
+    def __init__(self, replies: _Optional[_Iterable[_Union[PipeReply, _Mapping]]] = ..., serving: bool = ..., leaving: bool = ..., coming: _Optional[_Union[PipeReply, _Mapping]] = ...) -> None: ...
 
 class PutRequest(_message.Message):
     __slots__ = ["key", "may_damage_ledgers", "request_id", "ttl_ms", "value"]
