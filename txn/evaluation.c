@@ -101,7 +101,8 @@ static enum status guard_by_value(struct txn_evaluation *eval, uint32_t index) {
 static void guard_by_verdict(struct txn_evaluation *eval, uint32_t index,
                              const struct txn_guards_judged *judged) {
     const struct txn_verdict *verdict = &judged->verdict;
-    const enum txn_result result = verdict->index == index ? verdict->result : TXN_DONE;
+    const bool is_refused = verdict->index == index && verdict->result != TXN_REFUSED_PROTECTED;
+    const enum txn_result result = is_refused ? verdict->result : TXN_DONE;
     if (eval->span->rules.charges_guards && result != TXN_REFUSED_TOO_OLD &&
         !spend(eval, TXN_INTERVAL_STEPS + (judged->steps ? judged->steps[index] : 0), index))
         return;
@@ -125,7 +126,14 @@ static enum status evaluate_guards(struct txn_evaluation *eval) {
         is_judged |= is_on_versions;
         if (is_on_versions) guard_by_verdict(eval, i, &judged);
     }
-    return STATUS_OK;
+    enum status status = STATUS_OK;
+    if (!is_judged && eval->outcome->result == TXN_DONE &&
+        txn_ops_have_clear(command->ops, command->op_count))
+        status = txn_judge_version_guards(eval, &judged);
+    const bool is_protected = judged.verdict.result == TXN_REFUSED_PROTECTED;
+    eval->protected_key = is_protected ? judged.verdict.key : SLICE_EMPTY;
+    eval->protected_index = judged.verdict.index;
+    return status;
 }
 
 static __attribute__((noinline)) enum txn_result
@@ -166,7 +174,10 @@ static inline __attribute__((always_inline)) enum status evaluate_op(struct txn_
                                                                      uint32_t index) {
     const struct txn_op *op = &eval->command->ops[index];
     struct txn_overlay *overlay = &eval->apply->overlay;
-    if (op->kind == TXN_OP_CLEAR) return txn_clear_stage(eval, index);
+    if (op->kind == TXN_OP_CLEAR) {
+        txn_clear_stage(eval, index);
+        return STATUS_OK;
+    }
     struct txn_overlay_key *key = txn_overlay_key(overlay, op->key);
     const bool is_cleared =
         eval->clear_count > 0 && !key->staged && txn_clear_is_staged(eval, op->key);

@@ -52,6 +52,8 @@ struct txn_evaluation {
     bool passes_fences;        /* locks/fence.h */
     bool *escrows; /* by operation: it is judged by escrow.c and not staged; NULL: none is */
     uint32_t *clears, clear_count; /* the operations of that kind so far (clear/clear.h) */
+    uint32_t protected_index;      /* of the first clear that the safeguards refuse, for this key */
+    struct slice protected_key;    /* empty: they refuse none */
     struct txn_decision decision;  /* FINISH and RELEASE of a group; no members: none */
 };
 

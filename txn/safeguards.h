@@ -27,6 +27,13 @@ static inline bool txn_clear_protected_part(const struct txn_op *clear, struct s
     return slice_compare(*ret_start, *ret_end) < 0;
 }
 
+/* Whether the operation is a clear that any value in that part refuses. */
+static inline bool txn_clear_lacks_consent(const struct txn_op *op, struct slice *ret_start,
+                                           struct slice *ret_end) {
+    return op->kind == TXN_OP_CLEAR && !op->has_consent &&
+           txn_clear_protected_part(op, ret_start, ret_end);
+}
+
 /* Lets the operation pass the safeguards. One on any other key stays as it is. */
 static inline void txn_op_consent(struct txn_op *op) {
     struct slice start;

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "txn/last_writes.h"
 #include "txn/reserved.h"
+#include "txn/safeguards.h"
 
 /* The observer is asked about further intervals until it has looked at so many writes. */
 #define RECALLED_WRITES_MAX 65536U
@@ -78,7 +79,8 @@ static void leave_to_walk(struct planning *planning, struct txn_walked_guard wal
     const struct txn_evaluation *eval = planning->eval;
     if (!planning->guards)
         planning->plan.guards = planning->guards =
-            ARENA_NEW_ARRAY(eval->arena, struct txn_walked_guard, eval->command->guard_count);
+            ARENA_NEW_ARRAY(eval->arena, struct txn_walked_guard,
+                            eval->command->guard_count + eval->command->op_count);
     planning->guards[planning->plan.count++] = walked;
 }
 
@@ -126,6 +128,16 @@ static enum txn_result plan_interval(struct planning *planning, uint32_t index) 
     return TXN_DONE;
 }
 
+static void plan_clear(struct planning *planning, uint32_t index) {
+    struct txn_walked_guard walked = {
+        .index = index,
+        .guard = {.kind = TXN_GUARD_UNCHANGED, .version = MVCC_TS_MAX},
+        .is_protected = true};
+    if (txn_clear_lacks_consent(&planning->eval->command->ops[index], &walked.guard.key,
+                                &walked.guard.end))
+        leave_to_walk(planning, walked);
+}
+
 /* It ends at the first guard that is known to refuse. */
 static struct txn_walk_plan make_plan(struct txn_evaluation *eval) {
     const struct txn_command *command = eval->command;
@@ -142,6 +154,8 @@ static struct txn_walk_plan make_plan(struct txn_evaluation *eval) {
         known->result =
             command->guards[i].end.len > 0 ? plan_interval(&planning, i) : plan_key(&planning, i);
     }
+    for (uint32_t i = 0; i < command->op_count && known->result == TXN_DONE; i++)
+        plan_clear(&planning, i);
     eval->apply->round_steps += planning.recalled_writes / RECALLED_WRITES_PER_STEP;
     return planning.plan;
 }

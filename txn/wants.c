@@ -52,10 +52,10 @@ static bool want_interval(const struct txn_wants *wants, const struct txn_guard 
     return slice_compare(wanted.key, wanted.end) >= 0 || wants->each(wants->ctx, &wanted);
 }
 
-/* As txn_clear_stage. */
+/* As txn_judge_version_guards. */
 static bool want_protected(const struct txn_wants *wants, const struct txn_op *clear) {
     struct txn_want wanted = {.kind = TXN_WANT_INTERVAL, .version = MVCC_TS_MAX};
-    return clear->has_consent || !txn_clear_protected_part(clear, &wanted.key, &wanted.end) ||
+    return !txn_clear_lacks_consent(clear, &wanted.key, &wanted.end) ||
            wants->each(wants->ctx, &wanted);
 }
 

@@ -5,6 +5,7 @@
 #include "base/prng.h"
 #include "tests/txn/harness.h"
 #include "txn/reserved.h"
+#include "txn/safeguards.h"
 
 #define KEYS 1000U
 #define STEPS_MAX 100U
@@ -61,6 +62,43 @@ Test(txn_version_guards, an_interval_of_more_keys_than_steps_is_walked_in_shares
     cr_assert_eq(run(1).result, TXN_DONE);
     cr_assert_geq(range.walk_shares, KEYS / STEPS_MAX);
     cr_assert_leq(txn_apply_round_steps(range.apply), STEPS_MAX);
+}
+
+static void write_protected(uint32_t key, enum txn_op_kind kind) {
+    struct buf name = {0};
+    buf_append(&name, SLICE_LITERAL(TXN_PROTECTED_PREFIX));
+    buf_append(&name, text(names[key]));
+    struct txn_op op = {.kind = kind, .key = slice_from_buf(&name)};
+    const struct txn_command command = {.op_count = 1, .ops = &op};
+    cr_assert_eq(range_run_command(&range, command).result, TXN_DONE);
+    buf_done(&name);
+}
+
+Test(txn_version_guards, a_clear_searches_deleted_protected_keys_in_shares) {
+    for (uint32_t key = 0; key < KEYS; key++) {
+        write_protected(key, TXN_OP_PUT);
+        write_protected(key, TXN_OP_DELETE);
+    }
+    write_protected(KEYS, TXN_OP_PUT);
+    range_end_round(&range);
+    txn_apply_set_steps_max(range.apply, STEPS_MAX);
+    struct txn_op ops[] = {
+        txn_clear_op(text(names[0]), text(names[1])),
+        txn_clear_op(SLICE_LITERAL(TXN_PROTECTED_PREFIX), SLICE_LITERAL(TXN_PROTECTED_END))};
+    struct txn_command command = {.guards = guards, .op_count = 2, .ops = ops};
+    guards[0] = interval(0, 1, range.next_ts);
+    guards[1] = guards[0]; /* its walk passes the key that refuses the clear */
+    guards[1].key = ops[1].key;
+    guards[1].end = ops[1].value;
+    for (; command.guard_count <= 2; command.guard_count++) {
+        const struct txn_outcome outcome = range_run_command(&range, command);
+        cr_assert(outcome.result == TXN_REFUSED_PROTECTED && outcome.index == 1);
+        cr_assert(slice_equal(outcome.detail, SLICE_LITERAL(TXN_PROTECTED_PREFIX "1000")));
+        cr_assert_geq(range.walk_shares, KEYS / STEPS_MAX - 1);
+    }
+    write_protected(KEYS, TXN_OP_DELETE);
+    command.guard_count = 1;
+    cr_assert_eq(range_run_command(&range, command).result, TXN_DONE);
 }
 
 Test(txn_version_guards, overlapping_intervals_are_walked_once) {

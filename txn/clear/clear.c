@@ -4,47 +4,23 @@
 
 #include "base/numbers.h"
 #include "storage/clears/clears.h"
-#include "txn/safeguards.h"
 
 /* A clear that covers fewer keys than this share of a command's steps is told key by key. */
 #define TOLD_KEYS_SHARE 128U
 
 /* ---- staging ---- */
 
-struct search {
-    struct txn_evaluation *eval;
-    struct slice live_key;
-};
-
-static bool find_live(void *ctx, struct slice key, const struct mvcc_version *newest) {
-    struct search *search = ctx;
-    search->eval->apply->round_steps++;
-    if (newest->kind == MVCC_PUT) search->live_key = arena_copy(search->eval->arena, key);
-    return newest->kind != MVCC_PUT;
-}
-
-enum status txn_clear_stage(struct txn_evaluation *eval, uint32_t index) {
+void txn_clear_stage(struct txn_evaluation *eval, uint32_t index) {
     const struct txn_op *op = &eval->command->ops[index];
-    struct txn_overlay *overlay = &eval->apply->overlay;
-    struct search search = {.eval = eval};
-    struct slice start;
-    struct slice end;
-    if (!op->has_consent && txn_clear_protected_part(op, &start, &end)) {
-        uint32_t sorted = 0;
-        const enum status status =
-            txn_overlay_each_newest(overlay, start, end, find_live, &search, &sorted);
-        if (status != STATUS_OK) return status;
-    }
-    if (search.live_key.len > 0) {
+    if (eval->protected_key.len > 0 && eval->protected_index == index) {
         *eval->outcome = (struct txn_outcome){
-            .result = TXN_REFUSED_PROTECTED, .index = index, .detail = search.live_key};
-        return STATUS_OK;
+            .result = TXN_REFUSED_PROTECTED, .index = index, .detail = eval->protected_key};
+        return;
     }
-    txn_overlay_unstage(overlay, op->key, op->value);
+    txn_overlay_unstage(&eval->apply->overlay, op->key, op->value);
     if (!eval->clears)
         eval->clears = ARENA_NEW_ARRAY(eval->arena, uint32_t, eval->command->op_count - index);
     eval->clears[eval->clear_count++] = index;
-    return STATUS_OK;
 }
 
 bool txn_clear_is_staged(const struct txn_evaluation *eval, struct slice key) {

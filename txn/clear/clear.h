@@ -10,7 +10,7 @@
 #include "txn/evaluation.h"
 
 /* The operation at `index`. It is refused if it needs consent (txn/safeguards.h). */
-enum status txn_clear_stage(struct txn_evaluation *eval, uint32_t index) MUST_CHECK;
+void txn_clear_stage(struct txn_evaluation *eval, uint32_t index);
 /* Whether a clear that is staged has the key. */
 bool txn_clear_is_staged(const struct txn_evaluation *eval, struct slice key);
 

@@ -21,6 +21,7 @@
 struct piece {
     struct slice start, end;
     bool is_walked;            /* to its end */
+    bool has_value;            /* one of the keys so far */
     uint64_t newest_ts;        /* of the keys so far */
     struct mvcc_dead_run run;  /* at its start */
     struct mvcc_dead_run tail; /* the latest run behind that one */
@@ -209,12 +210,15 @@ static bool pass_key(void *ctx, struct slice key, const struct mvcc_version *new
     else if (!piece->is_walked)
         follow_tail(piece, key, newest);
     piece->newest_ts = max_u64(piece->newest_ts, newest->commit_ts);
+    piece->has_value |= !is_deleted;
     buf_assign(&walk->resume, key);
     buf_append_byte(&walk->resume, 0);
     if (walk->steps > walk->steps_max)
         refuse(walk, TXN_REFUSED_WORK, SLICE_EMPTY);
     else if (newest->commit_ts > item->walked.guard.version)
         refuse(walk, TXN_REFUSED_GUARD, key);
+    else if (item->walked.is_protected && !is_deleted)
+        refuse(walk, TXN_REFUSED_PROTECTED, key);
     share->is_stopped = txn_walk_is_over(walk) || share->work >= share->work_max;
     return !share->is_stopped;
 }
@@ -249,11 +253,16 @@ static enum status walk_piece(struct share *share, struct item *item) {
     return STATUS_OK;
 }
 
+static bool is_known_to_hold(const struct item *item, const struct piece *piece) {
+    return piece->is_walked && piece->newest_ts <= item->walked.guard.version &&
+           !(item->walked.is_protected && piece->has_value);
+}
+
 static enum status judge_interval(struct share *share, struct item *item) {
     struct txn_walk *walk = share->walk;
     const uint32_t first = item->next_piece;
-    while (item->next_piece < item->end_piece && walk->pieces[item->next_piece].is_walked &&
-           walk->pieces[item->next_piece].newest_ts <= item->walked.guard.version)
+    while (item->next_piece < item->end_piece &&
+           is_known_to_hold(item, &walk->pieces[item->next_piece]))
         item->next_piece++;
     share->work += (item->next_piece - first) / KNOWN_PIECES_PER_WORK;
     if (item->next_piece < item->end_piece) return walk_piece(share, item);

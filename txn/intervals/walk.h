@@ -1,7 +1,8 @@
 /* The reads that judge a command's guards on versions, where memory cannot (version_guards.h).
  *
  * A walk may have millions of keys, so it stops after some work and goes on later, on any thread.
- * The command's replica applies nothing in between.
+ * The command's replica applies nothing in between. Behind the guards, it searches the protected
+ * keys that the command would clear without consent.
  *
  * Invariants:
  * 1. The verdict is that of the first guard that does not hold, with the first key that was written
@@ -19,7 +20,7 @@ struct txn_overlay;
 /* On all of a command's guards on versions. */
 struct txn_verdict {
     enum txn_result result; /* DONE: they hold */
-    uint32_t index;         /* of the guard that refuses */
+    uint32_t index;         /* of the guard that refuses; REFUSED_PROTECTED: of the clear */
     struct slice key;       /* the first one that was written in its interval; else empty */
 };
 
@@ -28,6 +29,7 @@ struct txn_walked_guard {
     uint32_t index;
     struct txn_guard guard; /* an interval may begin later than the command's */
     bool deleted_are_free;  /* where keys cost steps */
+    bool is_protected;      /* `index` is that of a clear, which a key with a value refuses */
 };
 
 struct txn_walk_plan {
