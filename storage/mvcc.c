@@ -279,11 +279,11 @@ bool mvcc_expiring_record(struct slice meta_key, struct slice value,
 }
 
 struct storage_iterator *mvcc_iterator_new(const struct mvcc_reader *reader, struct slice begin,
-                                           struct slice end) {
+                                           struct slice end, uint64_t until_ts) {
     return storage_iterator_with_clears(
         storage_iterator_new(reader->engine, reader->snapshot, STORAGE_DATA, begin, end),
         &(struct storage_span){STORAGE_DATA, begin, end},
-        storage_clears_of(reader->engine, reader->snapshot));
+        storage_clears_of(reader->engine, reader->snapshot), until_ts);
 }
 
 static void mind_clears(const struct mvcc_reader *reader, struct slice encoded_key,

@@ -119,10 +119,10 @@ struct mvcc_reader {
     const struct storage_snapshot *snapshot; /* NULL: latest */
 };
 
-/* The rows of a span of `data`, among them the deletions that clears stand for (clears/clears.h).
- * Every read below sees those. */
+/* The rows of a span of `data`, among them the deletions that clears stand for (clears/clears.h),
+ * at least up to `until_ts`. Every read below sees those. */
 struct storage_iterator *mvcc_iterator_new(const struct mvcc_reader *reader, struct slice begin,
-                                           struct slice end);
+                                           struct slice end, uint64_t until_ts);
 
 /* Newest version at or below read_ts, tombstones included; the version's value is borrowed from
  * `value_out`, which is replaced and may be reused from call to call. NOT_FOUND: the key has no

@@ -30,12 +30,13 @@ struct walk {
     enum status status;
 };
 
+/* It may leave out the deletions of clears above `ts`. */
 static void walk_init(struct walk *walk, const struct mvcc_reader *reader, struct slice start,
-                      struct slice end) {
+                      struct slice end, uint64_t ts) {
     *walk = (struct walk){0};
     struct buf begin = {0}, limit = {0};
     mvcc_span_bounds(STORAGE_DATA, start, end, &begin, &limit);
-    walk->iterator = mvcc_iterator_new(reader, slice_from_buf(&begin), slice_from_buf(&limit));
+    walk->iterator = mvcc_iterator_new(reader, slice_from_buf(&begin), slice_from_buf(&limit), ts);
     buf_done(&begin);
     buf_done(&limit);
 }
@@ -203,7 +204,7 @@ enum status mvcc_each_newest(const struct mvcc_reader *reader, struct slice star
                              mvcc_newest_fn *newest, void *ctx) {
     struct walk walk;
     struct buf user_key = {0};
-    walk_init(&walk, reader, start, end);
+    walk_init(&walk, reader, start, end, MVCC_TS_MAX);
     walk_seek_first(&walk);
     bool may_step = true;
     for (uint64_t keys = 1; walk_on_version(&walk); keys++) {
@@ -243,7 +244,7 @@ enum status mvcc_get_neighbours(const struct mvcc_reader *reader,
                                 const struct mvcc_neighbours *neighbours, bool *ret_rest_is_empty) {
     ASSERT_CMP(neighbours->count, >, 0);
     struct walk walk;
-    walk_init(&walk, reader, neighbours->keys[0], neighbours->end);
+    walk_init(&walk, reader, neighbours->keys[0], neighbours->end, MVCC_TS_MAX);
     walk_seek_first(&walk);
     for (size_t i = 0; i < neighbours->count; i++) {
         struct mvcc_version version = {.kind = MVCC_DELETE};
@@ -447,7 +448,7 @@ enum status mvcc_scan_versions(const struct mvcc_reader *reader, struct slice st
                             .pace = pace,
                             .run = {.start = start, .end = end, .reverse = reverse}};
     if (pace) buf_clear(&pace->resume);
-    walk_init(&walk, reader, start, end);
+    walk_init(&walk, reader, start, end, read_ts);
     if (reverse)
         scan_backward(&walk, read_ts, &sink);
     else
@@ -581,7 +582,7 @@ enum status mvcc_each_change(const struct mvcc_reader *reader, struct mvcc_histo
                              mvcc_change_fn *change, void *ctx, struct mvcc_pace *pace) {
     struct changes changes = {.history = history, .pace = pace, .change = change, .ctx = ctx};
     buf_clear(&pace->resume);
-    walk_init(&changes.walk, reader, history->start, history->end);
+    walk_init(&changes.walk, reader, history->start, history->end, MVCC_TS_MAX);
     each_change(&changes);
     enum status status = changes.walk.status;
     if (status == STATUS_OK) status = storage_iterator_status(changes.walk.iterator);

@@ -448,8 +448,8 @@ enum status storage_sample(const struct mvcc_reader *reader, const struct storag
     struct waiting waiting = {0};
     buf_clear(ret_resume);
     mvcc_span_bounds(STORAGE_DATA, sample->start, sample->end, &sampler.target, &sampler.other);
-    sampler.rows =
-        mvcc_iterator_new(reader, slice_from_buf(&sampler.target), slice_from_buf(&sampler.other));
+    sampler.rows = mvcc_iterator_new(reader, slice_from_buf(&sampler.target),
+                                     slice_from_buf(&sampler.other), MVCC_TS_MAX);
     if (find_whole(&sampler, &waiting.pieces[0])) waiting.count = 1;
     while (waiting.count > 0 && !has_ended(&sampler)) {
         if (sampler.has_advanced && sampler.steps >= sample->steps_max)

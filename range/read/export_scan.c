@@ -61,7 +61,8 @@ static void open_cursor(struct scan *scan, struct cursor *cursor, enum storage_f
                                         : storage_iterator_new_uncached(reader->engine, &span);
     if (family == STORAGE_DATA)
         cursor->iterator = storage_iterator_with_clears(
-            cursor->iterator, &span, storage_clears_of(reader->engine, reader->snapshot));
+            cursor->iterator, &span, storage_clears_of(reader->engine, reader->snapshot),
+            MVCC_TS_MAX);
     cursor->head_bytes = family == STORAGE_META ? 1 : 0;
     if (family == STORAGE_META && page->start.len > 0 && page->from.id.len > 0) {
         buf_append(&begin, page->from.id);

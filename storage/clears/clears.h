@@ -56,10 +56,11 @@ void storage_clear_recall(struct storage_engine *engine, const struct storage_cl
 /* ---- iterator.c ---- */
 
 /* Takes an iterator over `span` of `data`, which must be cut between keys, and a reference to its
- * clears. Returns one that also has the rows of their deletions. */
+ * clears. Returns one that also has the rows of their deletions, at least up to `until_ts`. */
 struct storage_iterator *storage_iterator_with_clears(struct storage_iterator *rows,
                                                       const struct storage_span *span,
-                                                      struct storage_clears *clears);
+                                                      struct storage_clears *clears,
+                                                      uint64_t until_ts);
 /* As storage_clears_vacant, for any iterator. The result lives as long as that. */
 const struct storage_clear *storage_iterator_vacant(const struct storage_iterator *iterator,
                                                     struct slice key, uint64_t ts);

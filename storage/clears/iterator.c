@@ -165,8 +165,9 @@ static const struct storage_ops ops = {.iterator_free = free_clearing,
 
 struct storage_iterator *storage_iterator_with_clears(struct storage_iterator *rows,
                                                       const struct storage_span *span,
-                                                      struct storage_clears *clears) {
-    if (!storage_clears_first(clears, span->begin, span->end, MVCC_TS_MAX)) {
+                                                      struct storage_clears *clears,
+                                                      uint64_t until_ts) {
+    if (!storage_clears_first(clears, span->begin, span->end, until_ts)) {
         storage_clears_unref(clears);
         return rows;
     }

@@ -54,7 +54,7 @@ void sim_auditor_applied(struct sim *sim, struct sim_node *node,
                      slice_from_buf(&replica->descriptor.end), &begin, &end);
     struct storage_iterator *iterator =
         mvcc_iterator_new(&(struct mvcc_reader){.engine = node->host.engine},
-                          slice_from_buf(&begin), slice_from_buf(&end));
+                          slice_from_buf(&begin), slice_from_buf(&end), MVCC_TS_MAX);
     for (storage_iterator_seek_first(iterator); storage_iterator_valid(iterator);
          storage_iterator_next(iterator)) {
         struct slice key = storage_iterator_key(iterator);
