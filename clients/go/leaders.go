@@ -189,6 +189,12 @@ func (ls *leaders) learn(p *pipe, hint *kv.Hint) {
 	}
 }
 
+func (ls *leaders) knownCluster() uint64 {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	return ls.clusterID
+}
+
 func (ls *leaders) changeCluster(id uint64) {
 	ls.clusterID, ls.spans = id, spans{}
 	for _, r := range ls.routes {

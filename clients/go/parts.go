@@ -127,7 +127,9 @@ func (c *Client) mayCut(keys []string) bool {
 
 // getInParts returns no rows and no error if the batch has to be read whole.
 func (c *Client) getInParts(ctx context.Context, keys []string) ([]*Row, error) {
-	parts, asked := c.cluster.Load().leaders.cut(keys), keyBytes(keys)
+	ls := c.cluster.Load().leaders
+	clusterID := ls.knownCluster()
+	parts, asked := ls.cut(keys), keyBytes(keys)
 	c.readParts(ctx, asked, parts, 0)
 	whole, err := areWhole(parts)
 	if whole {
@@ -145,6 +147,9 @@ func (c *Client) getInParts(ctx context.Context, keys []string) ([]*Row, error) 
 	if !whole {
 		c.restParts()
 		return nil, nil
+	}
+	if c.cluster.Load().leaders != ls || ls.knownCluster() != clusterID {
+		return nil, nil // some parts may be those of a standby that has taken over
 	}
 	rows := make([]*Row, len(keys))
 	for _, p := range parts {

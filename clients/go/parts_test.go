@@ -17,6 +17,7 @@ type partScript struct {
 	sync.Mutex
 	since, until, asOf uint64
 	refusesParts       bool
+	hint               *kv.Hint
 	asked              []string
 }
 
@@ -29,6 +30,7 @@ func (s *partScript) answer(n *node, request *kv.BatchGetRequest, reply *kv.Pipe
 		reply.Code = uint32(codes.InvalidArgument)
 		return
 	}
+	reply.Hint = s.hint
 	batch := &kv.BatchGetResponse{Since: s.since, Until: s.until, AsOf: s.asOf}
 	for _, key := range request.Keys {
 		value := fmt.Sprintf("%s from %d at %d", key, n.id, request.At)
@@ -79,4 +81,9 @@ func TestBatchesStayWholeAfterARefusal(t *testing.T) {
 	equal(t, read(), "a19 from 1 at 0, k19 from 1 at 0")
 	read()
 	equal(t, [][]string{home.asked, leader.asked}, "[[20 true 40 false 40 false] [20 true]]")
+}
+
+func TestPartsOfTwoClustersAreNotJoined(t *testing.T) {
+	home := &partScript{until: 9, hint: &kv.Hint{ClusterId: ourCluster + 1}}
+	equal(t, withParts(t, home, &partScript{until: 9})(), "a19 from 1 at 0, k19 from 1 at 0")
 }

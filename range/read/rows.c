@@ -370,6 +370,7 @@ static enum status read_page_at_once(struct range_replica *replica, const struct
     range_legs_plan(replica, scan, &worker->arena, &legs);
     enum status status = range_page_read(&reader, &share, &legs, reply, ret_steps);
     charge_turn(worker, *ret_steps, status);
+    note_lookup(worker->reads, status);
     if (status == STATUS_OK || status == STATUS_BUSY) range_legs_report(&legs, replica);
     const bool is_cut_short = share.steps_max < scan->steps_max && *ret_steps == share.steps_max &&
                               reply->more && reply->row_count < scan->row_limit;
@@ -392,7 +393,6 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     if (skips_cache(worker)) return scan_from_disk(replica, client, reply, scan, true);
     uint64_t steps;
     enum status status = read_page_at_once(replica, scan, &filled, &steps);
-    note_lookup(worker->reads, status);
     if (status == STATUS_BUSY) return scan_from_disk(replica, client, reply, scan, false);
     if (status != STATUS_OK) range_worker_fatal(worker, "scan", range_replica_id(replica), status);
     range_rows_count_page(replica, scan, &filled, steps);
