@@ -278,7 +278,11 @@ static enum reason admit(struct rpc_series_table *table, struct rpc_series_call 
     if (call->id == 0) return REASON_NONE;
     struct series *series = find(table, call->id);
     if (call->step == RPC_SERIES_RELEASE) {
-        if (series) forget(table, series);
+        /* A transaction that only gives up its turns goes on, and has yet to hear of its end. */
+        if (series && series->stage == ENDED)
+            drop_request(table, series);
+        else if (series)
+            forget(table, series);
         return REASON_NONE;
     }
     if (!series) series = begin(table, call, now_us);

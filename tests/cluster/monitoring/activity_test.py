@@ -278,6 +278,23 @@ class Activity(unittest.TestCase):
         unmet = kv.Guard(key=b"ready", unchanged=kv.Unchanged(version=1))
         self.assertEqual(outcome_of_end(b"refused", self.c.router_address, unmet), ["ended"])
 
+    def test_an_end_outlasts_the_release_of_a_turn(self) -> None:
+        def claim(action: Any) -> None:
+            request = kv.BatchGetRequest(
+                keys=[b"turn"], claim=kv.Claim(request_id=b"turn", age=1, action=action))
+            self.channel("shop").unary_unary(SERVICE + "BatchGet")(
+                request.SerializeToString(), timeout=PATIENCE_S)
+
+        def acquire_and_end() -> Any:
+            claim(kv.Claim.ACQUIRE)
+            out = self.admin("activity", "end", "--of-user", "shop", "--yes", "--json")[1]
+            return json.loads(out)["activities"]
+        wait_until("it is ended", acquire_and_end, PATIENCE_S)
+        claim(kv.Claim.RELEASE)
+        with self.assertRaises(grpc.RpcError) as refusal:
+            claim(kv.Claim.ACQUIRE)
+        self.assert_call_ended(refusal.exception)
+
     def test_a_transaction_that_runs_in_its_client_is_ended_too(self) -> None:
         with self.shell("held") as txn:
             held = self.wait_for("transaction")
