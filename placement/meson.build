@@ -27,6 +27,7 @@ placement_sources = files(
   'report/bounds.c',
   'report/amend.c',
   'report/decode.c',
+  'report/finding_kinds.c',
   'report/health.c',
   'report/health_print.c',
   'report/holds.c',

@@ -4,7 +4,11 @@
 
 #include "base/telemetry/prometheus.h"
 #include "placement/plan/plan.h"
+#include "placement/report/health.h"
+#include "placement/report/outlook.h"
 #include "placement/report/status_print.h"
+
+#define FINDINGS_GAUGE "flotilla_cluster_findings"
 
 static void render_ranges(const struct placement_status *status, struct buf *out) {
     const struct {
@@ -35,13 +39,31 @@ static void render_ranges(const struct placement_status *status, struct buf *out
     }
 }
 
+/* The id, and the word that commands print. A name is printable ASCII. Both are empty for id 0. */
+static void render_node_labels(const struct placement_status *status, uint64_t node_id,
+                               struct buf *out) {
+    if (node_id == 0) {
+        buf_printf(out, "node=\"\",node_name=\"\"");
+        return;
+    }
+    const struct placement_node_word word = placement_status_word(status, node_id);
+    buf_printf(out, "node=\"%" PRIu64 "\",node_name=\"", node_id);
+    for (const char *at = word.text; *at; at++) {
+        if (*at == '"' || *at == '\\') buf_append_byte(out, '\\');
+        buf_append_byte(out, (uint8_t)*at);
+    }
+    buf_append_byte(out, '"');
+}
+
 static void render_nodes(const struct placement_status *status, struct buf *out) {
     const char *name = "flotilla_cluster_node_up";
     prometheus_describe(out, name, "gauge",
                         "1 if the node is up, 0 if it is silent or has stopped");
-    for (uint32_t i = 0; i < status->node_count; i++)
-        buf_printf(out, "%s{node=\"%" PRIu64 "\"} %d\n", name, status->nodes[i].node_id,
-                   !status->nodes[i].down);
+    for (uint32_t i = 0; i < status->node_count; i++) {
+        buf_printf(out, "%s{", name);
+        render_node_labels(status, status->nodes[i].node_id, out);
+        buf_printf(out, "} %d\n", !status->nodes[i].down);
+    }
 }
 
 static void render_fitness(const struct placement_status *status, struct buf *out) {
@@ -50,10 +72,39 @@ static void render_fitness(const struct placement_status *status, struct buf *ou
                         "1 if the node is unfit to lead; the reason is empty if it is fit");
     for (uint32_t i = 0; i < status->node_count; i++) {
         const enum plan_ailment ailment = (enum plan_ailment)status->nodes[i].ailment;
-        buf_printf(out, "%s{node=\"%" PRIu64 "\",reason=\"%s\"} %d\n", name,
-                   status->nodes[i].node_id, plan_ailment_words(ailment)->name,
+        buf_printf(out, "%s{", name);
+        render_node_labels(status, status->nodes[i].node_id, out);
+        buf_printf(out, ",reason=\"%s\"} %d\n", plan_ailment_words(ailment)->name,
                    ailment != PLAN_FIT);
     }
+}
+
+/* A node has a series only while it has such a finding. The series without a node is always there,
+ * unless placement cannot see the kind: 0 would then be no news. */
+static void render_findings_of(const struct placement_status *status,
+                               const struct placement_health *health, uint64_t node_id,
+                               struct buf *out) {
+    uint32_t counts[PLACEMENT_KINDS] = {0};
+    const struct placement_findings *lists[] = {&health->findings, &health->notes};
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+        for (size_t j = 0; j < lists[i]->count; j++)
+            counts[lists[i]->items[j].kind] += lists[i]->items[j].node_id == node_id;
+    for (enum placement_kind kind = 0; kind < PLACEMENT_KINDS; kind++) {
+        if (counts[kind] == 0 && (node_id != 0 || placement_kind_is_probed(kind))) continue;
+        buf_printf(out, FINDINGS_GAUGE "{kind=\"%s\",level=\"%s\",", placement_kind_name(kind),
+                   placement_kind_is_note(kind) ? "note" : "finding");
+        render_node_labels(status, node_id, out);
+        buf_printf(out, "} %" PRIu32 "\n", counts[kind]);
+    }
+}
+
+static void render_findings(const struct placement_status *status,
+                            const struct placement_health *health, struct buf *out) {
+    prometheus_describe(out, FINDINGS_GAUGE, "gauge",
+                        "findings and notes of the status, by their kind and node");
+    render_findings_of(status, health, 0, out);
+    for (uint32_t i = 0; i < status->node_count; i++)
+        render_findings_of(status, health, status->nodes[i].node_id, out);
 }
 
 static void render_backup_age(const struct placement_holds *holds, struct buf *out) {
@@ -111,6 +162,8 @@ static void render_lifetimes(const struct placement_holds *holds, struct buf *ou
 
 void cluster_metrics_render(struct placement_driver *driver, uint64_t now_us, struct buf *out) {
     if (!placement_driver_is_current(driver, now_us)) return;
+    struct placement_health health = {0};
+    placement_judge_unprobed(driver, now_us, &health);
     struct placement_status status;
     placement_driver_summary(driver, now_us, &status);
     render_ranges(&status, out);
@@ -122,4 +175,6 @@ void cluster_metrics_render(struct placement_driver *driver, uint64_t now_us, st
     render_backup_age(&holds, out);
     render_lags(&holds, out);
     render_lifetimes(&holds, out);
+    render_findings(&status, &health, out);
+    placement_health_done(&health);
 }

@@ -24,6 +24,9 @@
 /* One request to the range; then the range is looked at again. */
 #define REQUEST_US 10000000u
 /* A transfer is answered when the other node leads: soon, or it has failed. */
+/* Two heartbeats, by default. */
+#define REPORT_US 2000000U
+#define REPORT_PAUSE_US 10000U
 #define TRANSFER_US 2000000u
 #define PAUSE_US_MIN 10000u
 #define PAUSE_US_MAX 500000u
@@ -546,6 +549,23 @@ static void print_leader(const struct session *session) {
                  session->now.term);
 }
 
+/* The old leader may report to placement before the new one does. Until then, the operator's next
+ * command would find the range without a leader. The transfer has succeeded either way. */
+static void await_report(struct session *session) {
+    struct admin_asker *asker = &session->asker;
+    const struct placement_admin_request page = {
+        .what = PLACEMENT_ADMIN_RANGES, .start = slice_from_buf(&session->descriptor.start)};
+    const uint64_t until_us =
+        rpc_loop_now_us(asker->loop) + min_u64(time_left_us(session), REPORT_US);
+    while (rpc_loop_now_us(asker->loop) < until_us && admin_ask(asker, &page)) {
+        const cJSON *range = admin_first(asker->json, "ranges");
+        if (admin_number(range, "id") != session->descriptor.range_id ||
+            admin_number(range, "leader_node") == session->goal.to)
+            return;
+        pause_for(session, REPORT_PAUSE_US);
+    }
+}
+
 /* Asks until the node leads: what counts is what the range says afterwards, not the answer. */
 static int run_transfer(struct session *session) {
     struct router_request request = {.op = ROUTER_TRANSFER, .to_node = session->goal.to};
@@ -555,6 +575,7 @@ static int run_transfer(struct session *session) {
         const struct range_replica_ref *to =
             range_descriptor_on_node(&session->descriptor, session->goal.to);
         if (session->now.leader_node == session->goal.to) {
+            if (asked) await_report(session);
             if (!session->options.json) print_leader(session);
             print_result(session, true);
             return CMD_OK;

@@ -284,7 +284,6 @@ static bool ask_placement(struct status_command *command) {
     return command->json != NULL;
 }
 
-/* Scripts read a node's id from its line. The verdict that follows has its name too. */
 static void print_with_answers(struct status_command *command) {
     struct buf out = {0};
     buf_append(&out, slice_from_buf(&command->text));
@@ -295,7 +294,8 @@ static void print_with_answers(struct status_command *command) {
         if (asked->ok && asked->problem.len == 0)
             answering++;
         else
-            buf_printf(&out, "node %" PRIu64 " at %s DOES NOT SERVE: %.*s\n", asked->node->id,
+            buf_printf(&out, "node %s at %s DOES NOT SERVE: %.*s\n",
+                       placement_report_word(&command->report, asked->node->id).text,
                        is_void(asked) ? "an unknown address" : asked->address,
                        (int)asked->problem.len, (const char *)asked->problem.data);
     }

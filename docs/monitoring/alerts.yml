@@ -108,20 +108,54 @@ groups:
           description: "Read the target's error in Prometheus, then the end of the process's log."
 
       - alert: FlotillaNodeDown
-        expr: min by (job, node) (flotilla_cluster_node_up) == 0
+        # Placement of 0.7.0 exports no node_name.
+        expr: min by (job, node, node_name) (flotilla_cluster_node_up) == 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: placement gets no heartbeats from node {{ $labels.node }}."
+          summary: >-
+            {{ $labels.job }}: placement gets no heartbeats from node
+            {{ or $labels.node_name $labels.node }}.
           description: "Start it. If it is gone for good, `flotilla admin status` says what to do."
 
       - alert: FlotillaNodeUnfit
-        expr: max by (job, node, reason) (flotilla_cluster_node_unfit) > 0
+        expr: max by (job, node, node_name, reason) (flotilla_cluster_node_unfit) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: node {{ $labels.node }} is unfit: {{ $labels.reason }}."
+          summary: >-
+            {{ $labels.job }}: node {{ or $labels.node_name $labels.node }} is unfit:
+            {{ $labels.reason }}.
           description: "It leads nothing meanwhile. `flotilla admin status` says what to check."
+
+      - alert: FlotillaNotHealthy
+        # Every kind that has no alert of its own, and so every new one.
+        expr: |
+          max by (job, kind, node, node_name) (flotilla_cluster_findings{level="finding",
+            kind!~"node-silent|node-unfit|disk-nearly-full|no-leader|under-replicated|damaged",
+            kind!~"backup-behind|standby-stalled|standby-behind"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.job }} is not healthy:
+            {{ $labels.kind }}{{ with $labels.node_name }} at node {{ . }}{{ end }}.
+          description: "`flotilla admin status` says what is wrong, and what to do."
+
+      - alert: FlotillaNoteStands
+        # Such as a paused repair or a drain, which are normal only during maintenance. Left out are
+        # the kinds that are usually meant to last, and those with an alert of their own.
+        expr: |
+          max by (job, kind, node, node_name) (flotilla_cluster_findings{level="note",
+            kind!~"standby|drill|scheduler-paused|labels",
+            kind!~"give-back-refused|timestamps-short|timestamps-ahead"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.job }}: for an hour, the status has noted
+            {{ $labels.kind }}{{ with $labels.node_name }} at node {{ . }}{{ end }}.
+          description: "`flotilla admin status` has the note, and says how to end it."
 
       - alert: FlotillaRangesUnderReplicated
         # Placement begins to replace a silent node after ten minutes (--replace-after).

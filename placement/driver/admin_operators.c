@@ -1,6 +1,7 @@
 /* Turns an administrator's request to move, lead, split, merge or scatter a range into an operator
  * of the planner. */
 #include "placement/driver/internal.h"
+#include "placement/service/node_names.h"
 
 #include <inttypes.h>
 
@@ -34,10 +35,11 @@ static uint32_t steps_of(struct placement_driver *driver, const struct plan_rang
         return count;
     }
     if (target && target->state == PLACEMENT_NODE_REMOVING)
-        buf_printf(&driver->text, "node %" PRIu64 " is being removed: undrain it first", to);
+        buf_printf(&driver->text, "node %s is being removed: undrain it first",
+                   placement_state_word(&driver->state, to).text);
     else if (is_lost(&driver->planning.survey.view, to))
-        buf_printf(&driver->text,
-                   "node %" PRIu64 " is lost: start it first, or choose another node", to);
+        buf_printf(&driver->text, "node %s is lost: start it first, or choose another node",
+                   placement_state_word(&driver->state, to).text);
     else if (request->value.len > PLACEMENT_KEY_BYTES_MAX)
         buf_printf(&driver->text, "a key may have at most %u bytes", PLACEMENT_KEY_BYTES_MAX);
     else if (is_kind(request, "move") && to != from)

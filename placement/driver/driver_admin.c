@@ -1,5 +1,6 @@
 #include "placement/admin.h"
 #include "placement/driver/internal.h"
+#include "placement/service/node_names.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -274,11 +275,12 @@ static enum status check_forgotten(struct placement_driver *driver,
         if (seen->node_id != node_id) continue;
         if (seen->replicas > 0)
             buf_printf(&driver->text,
-                       "node %" PRIu64 " has %u replicas: `flotilla admin node remove %" PRIu64
+                       "node %s has %u replicas: `flotilla admin node remove %" PRIu64
                        "` moves them away",
-                       node_id, seen->replicas, node_id);
+                       placement_state_word(&driver->state, node_id).text, seen->replicas, node_id);
         else if (!may_run && !seen->down && seen->seen_ms_ago != UINT64_MAX)
-            buf_printf(&driver->text, "node %" PRIu64 " is running: stop it first", node_id);
+            buf_printf(&driver->text, "node %s is running: stop it first",
+                       placement_state_word(&driver->state, node_id).text);
         else
             continue;
         return STATUS_INVALID;
@@ -290,9 +292,8 @@ static enum status check_lost(struct placement_driver *driver, uint64_t node_id)
     if (!placement_view_alive(&driver->view, node_id, driver->now_us,
                               driver->config.silence_ms * 1000))
         return STATUS_OK;
-    buf_printf(&driver->text,
-               "node %" PRIu64 " is not known to be down: stop it, and try again in a moment",
-               node_id);
+    buf_printf(&driver->text, "node %s is not known to be down: stop it, and try again in a moment",
+               placement_state_word(&driver->state, node_id).text);
     return STATUS_INVALID;
 }
 

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "placement/driver/internal.h"
+#include "placement/service/node_names.h"
 #include "placement/service/service.h"
 #include "placement/state/backup.h"
 #include "placement/state/configuration.h"
@@ -268,8 +269,8 @@ static bool is_in_phase(const struct control_call *call) {
 static enum status check_nodes_heard(struct control_call *call) {
     uint64_t node_id = placement_driver_node_behind_restore(call->driver);
     if (node_id == 0) return STATUS_OK;
-    buf_printf(&call->text, "node %" PRIu64 " has not yet received the cluster's new state",
-               node_id);
+    buf_printf(&call->text, "node %s has not yet received the cluster's new state",
+               placement_state_word(&call->driver->state, node_id).text);
     return STATUS_BUSY;
 }
 

@@ -27,18 +27,13 @@
 #define BACKUP_STOPPED_MS_MAX 300000U
 #define TEXT_OF(slice) (int)(slice).len, (const char *)(slice).data
 
-struct note {
-    uint64_t node_id;
-    struct buf what, advice;
-    bool unhealthy;
-};
-
-static void add_take(cJSON *list, struct note *note) {
+void placement_advice_add_take(cJSON *list, struct placement_advice *note) {
     cJSON *object = json_add_object(list, NULL);
+    json_add_text(object, "kind", placement_kind_name(note->kind));
     json_add_u64(object, "node", note->node_id);
     json_add_escaped(object, "what", slice_from_buf(&note->what));
     json_add_escaped(object, "advice", slice_from_buf(&note->advice));
-    if (note->unhealthy) json_add_bool(object, "unhealthy", true);
+    if (!placement_kind_is_note(note->kind)) json_add_bool(object, "unhealthy", true);
     buf_done(&note->what);
     buf_done(&note->advice);
 }
@@ -117,7 +112,7 @@ struct ignored_key {
 };
 
 static void note_ignored_key(const struct locations *locations, const struct ignored_key *ignored) {
-    struct note note = {0};
+    struct placement_advice note = {.kind = PLACEMENT_KIND_LABELS};
     buf_printf(&note.what, "the label %.*s of ", TEXT_OF(ignored->key));
     say_nodes(locations, ignored->nodes, &note.what);
     buf_printf(&note.what, " has no effect, because the setting levels is ");
@@ -129,7 +124,7 @@ static void note_ignored_key(const struct locations *locations, const struct ign
                    slice_equal(ignored->key, PLACEMENT_HOST_LEVEL) ? "" : ",host");
     else
         buf_printf(&note.advice, "put it into that setting, which lists the widest level first");
-    add_take(locations->list, &note);
+    placement_advice_add_take(locations->list, &note);
 }
 
 static void check_keys(const struct locations *locations) {
@@ -164,12 +159,12 @@ static void check_spellings(cJSON *list, struct slice key, struct slice *values,
         if (compare_without_case(&values[i - 1], &values[i]) != 0 ||
             slice_equal(values[i - 1], values[i]))
             continue;
-        struct note note = {0};
+        struct placement_advice note = {.kind = PLACEMENT_KIND_LABELS};
         buf_printf(&note.what, "%.*s=%.*s and %.*s=%.*s count as two locations", TEXT_OF(key),
                    TEXT_OF(values[i - 1]), TEXT_OF(key), TEXT_OF(values[i]));
         buf_printf(&note.advice, "if they are one, correct the nodes' --labels, which `flotilla "
                                  "admin nodes` lists");
-        add_take(list, &note);
+        placement_advice_add_take(list, &note);
         return;
     }
 }
@@ -190,7 +185,7 @@ static void check_level(const struct locations *locations, struct slice key) {
     check_spellings(locations->list, key, values, count);
     memory_free(values);
     if (lacking.count == 0 || slice_equal(key, PLACEMENT_HOST_LEVEL)) return;
-    struct note note = {0};
+    struct placement_advice note = {.kind = PLACEMENT_KIND_LABELS};
     if (count > 0) {
         buf_printf(&note.what, "the label %.*s is missing on ", TEXT_OF(key));
         say_nodes(locations, lacking, &note.what);
@@ -202,7 +197,7 @@ static void check_level(const struct locations *locations, struct slice key) {
                    TEXT_OF(key));
         buf_printf(&note.advice, "correct the setting levels, or the nodes' --labels");
     }
-    if (note.what.len > 0) add_take(locations->list, &note);
+    if (note.what.len > 0) placement_advice_add_take(locations->list, &note);
 }
 
 /* ---- rules ---- */
@@ -272,12 +267,12 @@ static void check_rules(const struct locations *locations) {
         buf_clear(&flaw);
         say_flaw(locations, rule, &locations->view->rules[i + 1], &flaw);
         if (flaw.len == 0) continue;
-        struct note note = {0};
+        struct placement_advice note = {.kind = PLACEMENT_KIND_RULE_UNMET};
         /* By its number, since the console shows notes to viewers who may see no keys. */
         buf_printf(&note.what, "rule %u of %u %s", i + 1, options->rule_count, buf_text(&flaw));
         buf_printf(&note.advice, "add or label nodes, or correct the rule; `flotilla admin rules "
                                  "get` lists the rules in order");
-        add_take(locations->list, &note);
+        placement_advice_add_take(locations->list, &note);
         named++;
     }
     buf_done(&flaw);
@@ -310,7 +305,8 @@ void placement_advise_on_disks(struct placement_driver *driver, cJSON *list) {
         if (!smallest || node->capacity_bytes < smallest->capacity_bytes) smallest = node;
     }
     if (!smallest) return;
-    struct note note = {.node_id = smallest->node_id};
+    struct placement_advice note = {.kind = PLACEMENT_KIND_DISK_SMALL,
+                                    .node_id = smallest->node_id};
     buf_printf(&note.what, "has a disk of %" PRIu64 "MiB, which is too small for ranges of ",
                smallest->capacity_bytes >> 20);
     quantity_append_bytes(&note.what, range_bytes);
@@ -318,7 +314,7 @@ void placement_advise_on_disks(struct placement_driver *driver, cJSON *list) {
     buf_printf(&note.advice, "it may lack space for a replica's snapshot; give it at least ");
     quantity_append_bytes(&note.advice, PLAN_RANGES_PER_DISK_MIN * range_bytes);
     buf_printf(&note.advice, ", remove the node, or lower the setting " SETTING_RANGE_SIZE);
-    add_take(list, &note);
+    placement_advice_add_take(list, &note);
 }
 
 /* One note for the schedulers whose pauses end together. */
@@ -331,7 +327,7 @@ void placement_advise_on_pauses(struct placement_driver *driver, cJSON *list) {
             if (pauses.until_ms[i] == until_ms) together |= left & 1U << i;
         left &= ~together;
         struct buf names = {0};
-        struct note note = {0};
+        struct placement_advice note = {.kind = PLACEMENT_KIND_SCHEDULER_PAUSED};
         if (together == PLACEMENT_ALL_SCHEDULERS) {
             buf_printf(&names, "all");
             buf_printf(&note.what, "all schedulers are paused");
@@ -342,10 +338,13 @@ void placement_advise_on_pauses(struct placement_driver *driver, cJSON *list) {
                        buf_text(&names), is_one ? "is" : "are");
         }
         placement_pause_say_rest(until_ms, placement_driver_wall_ms(driver), &note.what);
-        if (together >> PLAN_REPAIR & 1) buf_printf(&note.what, ", so no lost replica is replaced");
+        if (together >> PLAN_REPAIR & 1) {
+            note.kind = PLACEMENT_KIND_REPAIR_PAUSED;
+            buf_printf(&note.what, ", so no lost replica is replaced");
+        }
         buf_printf(&note.advice, "`flotilla admin schedulers resume %s` ends the pause",
                    buf_text(&names));
-        add_take(list, &note);
+        placement_advice_add_take(list, &note);
         buf_done(&names);
     }
 }
@@ -368,7 +367,7 @@ void placement_advise_on_backups(const struct placement_holds *holds, cJSON *lis
     for (uint32_t i = 0; i < holds->count; i++) {
         const struct history_hold *hold = &holds->items[i];
         if (hold->kind != HISTORY_HOLD_CONTINUOUS_BACKUP || !is_late(holds, hold)) continue;
-        struct note note = {.unhealthy = true};
+        struct placement_advice note = {.kind = PLACEMENT_KIND_BACKUP_BEHIND};
         /* Without the lag, since a reader dates a finding by how long its text has stood. */
         buf_printf(&note.what, "the continuous backup %.*s has stopped, or is far behind",
                    TEXT_OF(hold->name));
@@ -376,6 +375,6 @@ void placement_advise_on_backups(const struct placement_holds *holds, cJSON *lis
                    "check its process, its log and its target; if it is retired, run `flotilla "
                    "admin holds drop %.*s`",
                    TEXT_OF(hold->name));
-        add_take(list, &note);
+        placement_advice_add_take(list, &note);
     }
 }

@@ -35,19 +35,34 @@ struct verdict {
 
 /* ---- recording ---- */
 
-/* `node` may be NULL. */
-static struct placement_finding *add(struct verdict *verdict, struct placement_findings *list,
+static const char *copy_name(struct arena *arena, const struct placement_report_node *node) {
+    struct buf name = {0};
+    if (strcmp(node->name, node->address) == 0)
+        buf_printf(&name, "%" PRIu64 " (%s)", node->id, node->address);
+    else
+        buf_printf(&name, "%s", node->name);
+    const char *copy = arena_copy_text(arena, slice_from_buf(&name));
+    buf_done(&name);
+    return copy;
+}
+
+/* The kind decides whether it is a finding or a note. `node` may be NULL. */
+static struct placement_finding *add(struct verdict *verdict, enum placement_kind kind,
                                      const struct placement_report_node *node, const char *what,
                                      const char *advice) {
-    struct arena *arena = &verdict->health->arena;
+    struct placement_health *health = verdict->health;
+    struct placement_findings *list =
+        placement_kind_is_note(kind) ? &health->notes : &health->findings;
+    struct arena *arena = &health->arena;
     MEMORY_RESERVE(list->items, list->cap, list->count + 1);
     struct placement_finding *finding = &list->items[list->count++];
     *finding =
-        (struct placement_finding){.what = arena_copy_text(arena, slice_from_text(what)),
+        (struct placement_finding){.kind = kind,
+                                   .what = arena_copy_text(arena, slice_from_text(what)),
                                    .advice = arena_copy_text(arena, slice_from_text(advice))};
     if (node) {
         finding->node_id = node->id;
-        finding->node_name = arena_copy_text(arena, slice_from_text(node->name));
+        finding->node_name = copy_name(arena, node);
     }
     return finding;
 }
@@ -63,10 +78,10 @@ static uint64_t watched_ms(const struct verdict *verdict, const struct placement
     return 0;
 }
 
-static void find(struct verdict *verdict, const struct placement_report_node *node,
-                 const char *what, struct placement_figure since_ms_ago, const char *advice) {
-    struct placement_finding *finding =
-        add(verdict, &verdict->health->findings, node, what, advice);
+static void find(struct verdict *verdict, enum placement_kind kind,
+                 const struct placement_report_node *node, const char *what,
+                 struct placement_figure since_ms_ago, const char *advice) {
+    struct placement_finding *finding = add(verdict, kind, node, what, advice);
     if (since_ms_ago.known) {
         finding->since_ms_ago = since_ms_ago;
         finding->since_at_least =
@@ -76,11 +91,6 @@ static void find(struct verdict *verdict, const struct placement_report_node *no
         finding->since_ms_ago = (struct placement_figure){.known = ms > 0, .value = ms};
         finding->since_at_least = true;
     }
-}
-
-static void note(struct verdict *verdict, const struct placement_report_node *node,
-                 const char *what, const char *advice) {
-    add(verdict, &verdict->health->notes, node, what, advice);
 }
 
 /* ---- nodes ---- */
@@ -108,18 +118,19 @@ static bool lacks_nodes(const struct placement_report *status) {
 }
 
 /* A decommission needs a majority of each range, and a node to move the replicas to. */
-static void find_lost(struct verdict *verdict, const struct placement_report_node *node,
-                      const char *what, struct placement_figure since_ms_ago, const char *remedy) {
+static void find_lost(struct verdict *verdict, enum placement_kind kind,
+                      const struct placement_report_node *node, const char *what,
+                      struct placement_figure since_ms_ago, const char *remedy) {
     struct buf advice = {0};
     buf_printf(&advice, "%s; if it is gone for good, ", remedy);
     if (lacks_majority(verdict->status))
         buf_printf(&advice, "follow the advice on the lost majority");
     else
-        buf_printf(&advice, "%srun `flotilla admin node decommission %" PRIu64 "`",
+        buf_printf(&advice, "%srun `flotilla admin node decommission %s`",
                    lacks_nodes(verdict->status) ? "start a new node with an empty directory, then "
                                                 : "",
-                   node->id);
-    find(verdict, node, what, since_ms_ago, buf_text(&advice));
+                   placement_report_argument(verdict->status, node->id).text);
+    find(verdict, kind, node, what, since_ms_ago, buf_text(&advice));
     buf_done(&advice);
 }
 
@@ -129,31 +140,39 @@ static void judge_fitness(struct verdict *verdict, const struct placement_report
         char what[PLAN_REASON_BYTES_MAX];
         if (strcmp(node->unfit, words->name) != 0) continue;
         (void)snprintf(what, sizeof(what), "is unfit: %s", words->what); /* it fits */
-        find(verdict, node, what, node->unfit_ms, words->advice);
+        find(verdict, PLACEMENT_KIND_NODE_UNFIT, node, what, node->unfit_ms, words->advice);
     }
+}
+
+/* A node that has just died counts as alive until it has missed two heartbeats. */
+static const char *advice_on_not_serving(const struct placement_report_node *node) {
+    if (node->probe.answers)
+        return "it runs, but is starting or stopping: wait, and read its log if that lasts";
+    return "start it if it has just stopped; if it runs, do not restart it yet: check whether its "
+           "machine is overloaded, read its log, and check its --advertise and the network to it";
 }
 
 static void judge_node(struct verdict *verdict, const struct placement_report_node *node) {
     struct placement_figure seen =
         node->seen_ms_ago.known ? node->seen_ms_ago : verdict->status->leader_ms;
     if (node->set_back)
-        find_lost(verdict, node, "has a data directory that was set back in time",
-                  node->set_back_ms, "put its newest directory back");
+        find_lost(verdict, PLACEMENT_KIND_NODE_SET_BACK, node,
+                  "has a data directory that was set back in time", node->set_back_ms,
+                  "put its newest directory back");
     else if (!node->alive && node->probe.answers)
-        find(verdict, node, "runs, but its heartbeats do not reach placement", seen,
+        find(verdict, PLACEMENT_KIND_NODE_UNHEARD, node,
+             "runs, but its heartbeats do not reach placement", seen,
              "check its --placement and the network between them");
     else if (!node->alive)
-        find_lost(verdict, node, "is silent", seen,
+        find_lost(verdict, PLACEMENT_KIND_NODE_SILENT, node, "is silent", seen,
                   "start it if it has stopped; else check whether its machine is overloaded");
     else if (node->probe.has_problem)
-        find(
-            verdict, node, "does not serve clients", UNKNOWN_TIME,
-            "placement still receives its heartbeats, so do not restart it yet: check whether its "
-            "machine is overloaded, read its log, and check its --advertise and the network to it");
+        find(verdict, PLACEMENT_KIND_NODE_NOT_SERVING, node, "does not serve clients", UNKNOWN_TIME,
+             advice_on_not_serving(node));
     if (node->disk_free_bytes.value <
         node->disk_bytes.value / 100 * PLACEMENT_DISK_FREE_PERCENT_MIN)
-        find(verdict, node, "has a disk that is nearly full", node->disk_full_ms,
-             "free space, or add a node");
+        find(verdict, PLACEMENT_KIND_DISK_NEARLY_FULL, node, "has a disk that is nearly full",
+             node->disk_full_ms, "free space, or add a node");
 }
 
 static bool is_of_update_lock(const struct placement_report_stall *stall) {
@@ -178,7 +197,8 @@ static void judge_stalls(struct verdict *verdict, const struct placement_report_
     for (size_t i = 0; i < node->stall_count; i++) {
         const struct placement_report_stall *stall = &node->stalls[i];
         if (stall->unhealthy)
-            find(verdict, node, stall->what, stall->since_ms_ago, advice_on(node, stall));
+            find(verdict, PLACEMENT_KIND_STALL, node, stall->what, stall->since_ms_ago,
+                 advice_on(node, stall));
     }
 }
 
@@ -223,7 +243,8 @@ static void judge_majority(struct verdict *verdict, const struct placement_repor
         buf_printf(&advice, "first reconnect placement with the nodes below that still run");
     else
         placement_advise_on_majority(status, &advice);
-    find(verdict, NULL, buf_text(&what), shortest_silence(status), buf_text(&advice));
+    find(verdict, PLACEMENT_KIND_NO_MAJORITY, NULL, buf_text(&what), shortest_silence(status),
+         buf_text(&advice));
     buf_done(&what);
     buf_done(&advice);
 }
@@ -252,24 +273,28 @@ static void judge_counts(struct verdict *verdict, const struct placement_report 
     struct buf repair = {0};
     advise_on_repair(status, &repair);
     const struct {
+        enum placement_kind kind;
         uint64_t count;
         struct placement_figure alarm_ms;
         const char *what, *advice;
     } counts[] = {
-        {status->ranges_without_leader, alarms->ranges_without_leader,
+        {PLACEMENT_KIND_NO_LEADER, status->ranges_without_leader, alarms->ranges_without_leader,
          "ranges have no known leader",
          "start the nodes of their replicas: `flotilla admin ranges --problems`"},
-        {status->ranges_under_replicated, alarms->ranges_under_replicated,
+        {PLACEMENT_KIND_UNDER_REPLICATED, status->ranges_under_replicated,
+         alarms->ranges_under_replicated,
          lacks_majority(status) ? "ranges are under-replicated, counting those without a majority"
                                 : "ranges are under-replicated",
          buf_text(&repair)},
-        {status->members.behind, UNKNOWN_TIME, "members of placement are not caught up",
+        {PLACEMENT_KIND_MEMBER_BEHIND, status->members.behind, UNKNOWN_TIME,
+         "members of placement are not caught up",
          "stop no other member, and wait: `flotilla admin members list`"},
-        {status->problems_total, alarms->problems_total,
+        {PLACEMENT_KIND_BLOCKED, status->problems_total, alarms->problems_total,
          status->problems_total == 1 ? "problem is blocking placement"
                                      : "problems are blocking placement",
          "see the PROBLEM lines of `flotilla admin status`"},
-        {status->clock_ahead_ms, alarms->clock_ahead_ms, "ms is how far placement's clock is ahead",
+        {PLACEMENT_KIND_CLOCK_AHEAD, status->clock_ahead_ms, alarms->clock_ahead_ms,
+         "ms is how far placement's clock is ahead",
          status->clock_unconfirmed
              ? "start the remaining members and nodes, since a majority must confirm the time; if "
                "all run, correct the clock of the leading member's machine"
@@ -279,7 +304,9 @@ static void judge_counts(struct verdict *verdict, const struct placement_report 
         char what[96];
         uint64_t count = counts[i].count;
         (void)snprintf(what, sizeof(what), "%" PRIu64 " %s", count, counts[i].what); /* it fits */
-        if (count) find(verdict, NULL, what, since(status, counts[i].alarm_ms), counts[i].advice);
+        if (count)
+            find(verdict, counts[i].kind, NULL, what, since(status, counts[i].alarm_ms),
+                 counts[i].advice);
     }
     buf_done(&repair);
 }
@@ -297,12 +324,13 @@ static void judge_damage(struct verdict *verdict, const struct placement_report 
             (void)snprintf(what, sizeof(what), "the replicas of range %" PRIu64 " differ", id);
         (void)snprintf(advice, sizeof(advice),
                        "run `flotilla admin check --range %" PRIu64 "`, and follow its advice", id);
-        find(verdict, NULL, what, range->since_ms_ago, advice);
+        find(verdict, PLACEMENT_KIND_DAMAGED, NULL, what, range->since_ms_ago, advice);
         if (unnamed > 0) unnamed--;
     }
     (void)snprintf(what, sizeof(what), "%" PRIu64 " more ranges are damaged", unnamed);
     if (unnamed)
-        find(verdict, NULL, what, UNKNOWN_TIME, "`flotilla admin ranges --problems` lists them");
+        find(verdict, PLACEMENT_KIND_DAMAGED, NULL, what, UNKNOWN_TIME,
+             "`flotilla admin ranges --problems` lists them");
 }
 
 /* ---- what only the nodes know: full disks, and replicas that are behind ---- */
@@ -336,7 +364,8 @@ static void find_stopped_feeds(struct verdict *verdict, const struct placement_r
         struct buf what = {0}, advice = {0};
         buf_printf(&what, "feed %s is behind, and keeps old versions on disks that are full", name);
         buf_printf(&advice, "run it again, or give it up with `flotilla feed drop %s`", name);
-        find(verdict, NULL, buf_text(&what), UNKNOWN_TIME, buf_text(&advice));
+        find(verdict, PLACEMENT_KIND_FEED_FILLS_DISKS, NULL, buf_text(&what), UNKNOWN_TIME,
+             buf_text(&advice));
         buf_done(&what);
         buf_done(&advice);
     }
@@ -350,7 +379,8 @@ static void judge_probes(struct verdict *verdict, const struct placement_report 
         full += node->probe.disk_at_reserve;
     }
     if (full > 0 && full == running)
-        find(verdict, NULL, "the cluster is full, and takes no new data", UNKNOWN_TIME,
+        find(verdict, PLACEMENT_KIND_DISK_FULL, NULL, "the cluster is full, and takes no new data",
+             UNKNOWN_TIME,
              "enlarge the disks, or delete keys (`flotilla delete-span`) and wait for the "
              "retention; `flotilla admin holds list` shows what keeps old versions longer");
     for (size_t i = 0; i < status->node_count; i++) {
@@ -358,14 +388,17 @@ static void judge_probes(struct verdict *verdict, const struct placement_report 
         bool named =
             strcmp(node->unfit, plan_ailment_words(PLAN_FULL)->name) == 0; /* by placement */
         if (full < running && !named && node->probe.disk_at_reserve)
-            find(verdict, node, "is down to the reserve of its disk", UNKNOWN_TIME,
+            find(verdict, PLACEMENT_KIND_DISK_FULL, node, "is down to the reserve of its disk",
+                 UNKNOWN_TIME,
                  "enlarge the disk, add a node, or delete keys and wait for the retention");
         if (is_lagging(node))
-            find(verdict, node, "has replicas that need a snapshot or are far behind", UNKNOWN_TIME,
+            find(verdict, PLACEMENT_KIND_NODE_BEHIND, node,
+                 "has replicas that need a snapshot or are far behind", UNKNOWN_TIME,
                  "stop no other node until it has caught up; if that does not happen, check its "
                  "disk, its network and --snapshot-bytes-per-s");
         if (is_unconfirmed(node))
-            find(verdict, node, "has not yet shown that it is caught up", UNKNOWN_TIME,
+            find(verdict, PLACEMENT_KIND_NODE_UNCONFIRMED, node,
+                 "has not yet shown that it is caught up", UNKNOWN_TIME,
                  "stop no other node, and wait; if it persists, check its disk and its network to "
                  "the other nodes");
     }
@@ -374,11 +407,18 @@ static void judge_probes(struct verdict *verdict, const struct placement_report 
 
 /* ---- notes ---- */
 
+static enum placement_kind kind_of_note(const struct placement_report_stall *stall) {
+    if (is_of_update_lock(stall)) return PLACEMENT_KIND_LOCK_HELD;
+    return strcmp(stall->cause, "refused_holds") == 0 ? PLACEMENT_KIND_GIVE_BACK_REFUSED
+                                                      : PLACEMENT_KIND_OTHER_NOTE;
+}
+
 /* A client that keeps others waiting within its rights is no fault of the cluster. */
 static void note_stalls(struct verdict *verdict, const struct placement_report_node *node) {
     for (size_t i = 0; i < node->stall_count; i++) {
         const struct placement_report_stall *stall = &node->stalls[i];
-        if (!stall->unhealthy) note(verdict, node, stall->what, advice_on(node, stall));
+        if (!stall->unhealthy)
+            add(verdict, kind_of_note(stall), node, stall->what, advice_on(node, stall));
     }
 }
 
@@ -386,10 +426,8 @@ static void judge_advice(struct verdict *verdict, const struct placement_report 
     for (size_t i = 0; i < status->advice_count; i++) {
         const struct placement_report_advice *item = &status->advice[i];
         const struct placement_report_node *node = placement_report_find_node(status, item->node);
-        if (item->unhealthy)
-            find(verdict, node, item->what, UNKNOWN_TIME, item->advice);
-        else
-            note(verdict, node, item->what, item->advice);
+        find(verdict, placement_kind_named(item->kind, !item->unhealthy), node, item->what,
+             UNKNOWN_TIME, item->advice);
     }
 }
 
@@ -400,12 +438,12 @@ static void note_drained(struct verdict *verdict, const struct placement_report_
     if (!removing && !placement_report_node_is(node, PLACEMENT_NODE_DRAINING)) return;
     const char *what =
         removing ? "is marked for removal" : "is drained, and gets no leaders or new replicas";
-    uint64_t id = node->id;
+    const struct placement_node_word word = placement_report_argument(verdict->status, node->id);
     struct buf advice = {0};
-    buf_printf(&advice, "`flotilla admin node undrain %" PRIu64 "` returns it to service", id);
+    buf_printf(&advice, "`flotilla admin node undrain %s` returns it to service", word.text);
     if (removing)
-        buf_printf(&advice, "; `flotilla admin node decommission %" PRIu64 "` retires it", id);
-    note(verdict, node, what, buf_text(&advice));
+        buf_printf(&advice, "; `flotilla admin node decommission %s` retires it", word.text);
+    add(verdict, PLACEMENT_KIND_NODE_DRAINED, node, what, buf_text(&advice));
     buf_done(&advice);
 }
 
@@ -427,7 +465,7 @@ static void note_few_members(struct verdict *verdict, const struct placement_rep
     else
         buf_printf(&what, "%" PRIu64 " of its %" PRIu64, (voters + 1) / 2, voters);
     buf_printf(&advice, "run %" PRIu64 " members: `flotilla admin members add`", wanted);
-    note(verdict, NULL, buf_text(&what), buf_text(&advice));
+    add(verdict, PLACEMENT_KIND_FEW_MEMBERS, NULL, buf_text(&what), buf_text(&advice));
     buf_done(&what);
     buf_done(&advice);
 }
@@ -439,7 +477,8 @@ static void note_full_policy(struct verdict *verdict, const struct placement_rep
     struct buf what = {0};
     buf_printf(&what, "users and roles take %" PRIu64 "%% of their limit of %" PRIu64 " KiB",
                percent, bytes_max >> 10);
-    note(verdict, NULL, buf_text(&what), placement_policy_way_out(bytes_max));
+    add(verdict, PLACEMENT_KIND_POLICY_FULL, NULL, buf_text(&what),
+        placement_policy_way_out(bytes_max));
     buf_done(&what);
 }
 
@@ -465,7 +504,7 @@ static void note_last_range(struct verdict *verdict, const struct placement_repo
                "settings set " SETTING_SPREAD_LEASES " on`, and then `flotilla admin operators add "
                "split --range %" PRIu64 "`",
                range->id);
-    note(verdict, NULL, buf_text(&what), buf_text(&advice));
+    add(verdict, PLACEMENT_KIND_LAST_RANGE, NULL, buf_text(&what), buf_text(&advice));
     buf_done(&what);
     buf_done(&advice);
 }
@@ -478,9 +517,9 @@ static void note_timestamps(struct verdict *verdict, const struct placement_repo
                    "requests wait for timestamps, because they need more than the %u that a "
                    "millisecond has",
                    PLACEMENT_TIMESTAMPS_PER_MS);
-        note(verdict, NULL, buf_text(&what),
-             "lower the load, or let each write span fewer ranges: see \"Timestamps are ahead, or "
-             "run short\" in docs/troubleshooting.md");
+        add(verdict, PLACEMENT_KIND_TIMESTAMPS_SHORT, NULL, buf_text(&what),
+            "lower the load, or let each write span fewer ranges: see \"Timestamps are ahead, or "
+            "run short\" in docs/troubleshooting.md");
     }
     if (status->timestamp_lead_ms > TIMESTAMP_LEAD_MS_MAX) {
         buf_clear(&what);
@@ -488,9 +527,9 @@ static void note_timestamps(struct verdict *verdict, const struct placement_repo
                    "timestamps are %" PRIu64 " s ahead of placement's clock, so new entries get "
                    "future dates",
                    status->timestamp_lead_ms / 1000);
-        note(verdict, NULL, buf_text(&what),
-             "correct the clock of the leading member's machine if it is behind; after a restore, "
-             "or a clock that was ahead, wait for the clock to catch up");
+        add(verdict, PLACEMENT_KIND_TIMESTAMPS_AHEAD, NULL, buf_text(&what),
+            "correct the clock of the leading member's machine if it is behind; after a restore, "
+            "or a clock that was ahead, wait for the clock to catch up");
     }
     buf_done(&what);
 }
@@ -500,16 +539,17 @@ static void note_standby(struct verdict *verdict, const struct placement_report 
     if (!standby->known) return;
     struct buf what = {0};
     buf_printf(&what, "this is a standby, %.1f s behind", (double)standby->lag_ms / 1000);
-    note(verdict, NULL, buf_text(&what),
-         "it serves reads; `flotilla standby promote` opens it for writes, and closes its primary "
-         "unless you add --drill");
+    add(verdict, PLACEMENT_KIND_STANDBY, NULL, buf_text(&what),
+        "it serves reads; `flotilla standby promote` opens it for writes, and closes its primary "
+        "unless you add --drill");
     buf_done(&what);
 }
 
 static void note_drill(struct verdict *verdict, const struct placement_report *status) {
     if (!status->drill) return;
-    note(verdict, NULL, "this cluster has left its pair for a drill, and cannot take over",
-         "the pair's clients avoid it; to make it a standby again, empty it and set it up anew");
+    add(verdict, PLACEMENT_KIND_DRILL, NULL,
+        "this cluster has left its pair for a drill, and cannot take over",
+        "the pair's clients avoid it; to make it a standby again, empty it and set it up anew");
 }
 
 /* ---- the role of the cluster ---- */
@@ -517,7 +557,7 @@ static void note_drill(struct verdict *verdict, const struct placement_report *s
 static void find_replaced(struct verdict *verdict, const char *successor) {
     struct buf what = {0};
     buf_printf(&what, "the cluster was replaced by cluster %s and serves no clients", successor);
-    find(verdict, NULL, buf_text(&what), UNKNOWN_TIME,
+    find(verdict, PLACEMENT_KIND_CLOSED, NULL, buf_text(&what), UNKNOWN_TIME,
          "before you empty it, run `flotilla standby switch` with its backup's --from, which says "
          "whether the new primary lacks writes, and how to reopen this one");
     buf_done(&what);
@@ -527,7 +567,8 @@ static void find_newer_role(struct verdict *verdict, const char *node) {
     struct buf what = {0};
     buf_printf(&what, "node %s knows of a switch, promotion or restore that placement has lost",
                node);
-    find(verdict, NULL, buf_text(&what), UNKNOWN_TIME, "run the interrupted command again");
+    find(verdict, PLACEMENT_KIND_ROLE_LOST, NULL, buf_text(&what), UNKNOWN_TIME,
+         "run the interrupted command again");
     buf_done(&what);
 }
 
@@ -535,7 +576,7 @@ static void find_stalled(struct verdict *verdict, const char *stall) {
     struct buf what = {0};
     buf_printf(&what, "the standby stands still: %s", stall);
     find(
-        verdict, NULL, buf_text(&what), UNKNOWN_TIME,
+        verdict, PLACEMENT_KIND_STANDBY_STALLED, NULL, buf_text(&what), UNKNOWN_TIME,
         "see that `flotilla standby follow` runs, and reaches the backup and the nodes; it goes on "
         "by itself");
     buf_done(&what);
@@ -547,31 +588,36 @@ static void judge_role(struct verdict *verdict, const struct placement_report *s
     if (status->node_with_newer_role > 0)
         find_newer_role(verdict, placement_report_word(status, status->node_with_newer_role).text);
     else if (is_closed && standby->known)
-        find(verdict, NULL, "the cluster is being promoted and serves no clients", UNKNOWN_TIME,
+        find(verdict, PLACEMENT_KIND_CLOSED, NULL,
+             "the cluster is being promoted and serves no clients", UNKNOWN_TIME,
              "wait for `flotilla standby promote`; if it has stopped, run it again");
     else if (status->awaits_copy)
         find(
-            verdict, NULL, "the cluster awaits its first copy and serves no clients", UNKNOWN_TIME,
+            verdict, PLACEMENT_KIND_CLOSED, NULL,
+            "the cluster awaits its first copy and serves no clients", UNKNOWN_TIME,
             "run `flotilla standby follow`, and its primary's `backup run --continuous`; only if "
             "it is meant to be a primary, open it with `flotilla standby switch --cancel --force`");
     else if (status->successor[0])
         find_replaced(verdict, status->successor);
     else if (is_closed)
-        find(verdict, NULL, "the cluster is being restored and serves no clients", UNKNOWN_TIME,
+        find(verdict, PLACEMENT_KIND_CLOSED, NULL,
+             "the cluster is being restored and serves no clients", UNKNOWN_TIME,
              "wait for `flotilla restore` or `standby follow`; if it has stopped, run it again "
              "without --at");
     else if (strcmp(status->role, cluster_role_name(CLUSTER_DEMOTED)) == 0)
-        find(verdict, NULL, "the cluster has switched over and serves no clients", UNKNOWN_TIME,
+        find(verdict, PLACEMENT_KIND_CLOSED, NULL,
+             "the cluster has switched over and serves no clients", UNKNOWN_TIME,
              "promote its standby with --planned, or run `flotilla standby switch --cancel`; keep "
              "its data until the standby serves");
     else if (standby->stopped[0])
-        find(verdict, NULL, standby->stopped, UNKNOWN_TIME,
+        find(verdict, PLACEMENT_KIND_STANDBY_STALLED, NULL, standby->stopped, UNKNOWN_TIME,
              "the standby has stopped; if you can mend that, run its last command again; otherwise "
              "follow with an emptied cluster, but only if the primary has all its data");
     else if (standby->stalled[0])
         find_stalled(verdict, standby->stalled);
     else if (standby->lag_ms > STANDBY_LAG_MS_MAX)
-        find(verdict, NULL, "the standby is more than a minute behind", UNKNOWN_TIME,
+        find(verdict, PLACEMENT_KIND_STANDBY_BEHIND, NULL,
+             "the standby is more than a minute behind", UNKNOWN_TIME,
              "check `flotilla standby follow`, its backup, and the primary's `backup run`");
 }
 
@@ -580,11 +626,12 @@ static void judge_role(struct verdict *verdict, const struct placement_report *s
 /* A reader's own trouble, such as another protocol, already explains an unreadable status. */
 static void judge_reading(struct verdict *verdict, const struct placement_report *status) {
     for (size_t i = 0; i < status->trouble_count; i++)
-        find(verdict, NULL, status->troubles[i].what, UNKNOWN_TIME, status->troubles[i].advice);
+        find(verdict, PLACEMENT_KIND_OTHER, NULL, status->troubles[i].what, UNKNOWN_TIME,
+             status->troubles[i].advice);
     if (!status->unreadable || status->trouble_count > 0) return;
     struct buf what = {0};
     buf_printf(&what, "placement's status has no readable field %s", status->unreadable);
-    find(verdict, NULL, buf_text(&what), UNKNOWN_TIME,
+    find(verdict, PLACEMENT_KIND_OTHER, NULL, buf_text(&what), UNKNOWN_TIME,
          "ask with a program of the same version as placement's");
     buf_done(&what);
 }
@@ -596,15 +643,17 @@ static struct placement_figure leaderless_ms(const struct placement_report *stat
 /* Only a leader that serves a born cluster knows enough of the nodes and ranges. */
 static void judge_cluster(struct verdict *verdict, const struct placement_report *status) {
     if (!is_from_leader(status)) {
-        find(verdict, NULL, "no leader of placement answers", leaderless_ms(status),
+        find(verdict, PLACEMENT_KIND_PLACEMENT_LEADERLESS, NULL, "no leader of placement answers",
+             leaderless_ms(status),
              "start a majority of its members: `flotilla admin members list`");
     } else if (status->serves.known && !status->serves.value) {
-        find(verdict, NULL, "placement's leader holds no lease", UNKNOWN_TIME,
+        find(verdict, PLACEMENT_KIND_PLACEMENT_LEADERLESS, NULL,
+             "placement's leader holds no lease", UNKNOWN_TIME,
              "if it persists, the members answer each other too slowly: check their disks and the "
              "network, or raise their --election-timeout-ms");
     } else if (!status->born) {
-        find(verdict, NULL, "the cluster is not formed yet", status->leader_ms,
-             "start the missing nodes");
+        find(verdict, PLACEMENT_KIND_NOT_FORMED, NULL, "the cluster is not formed yet",
+             status->leader_ms, "start the missing nodes");
     } else {
         judge_majority(verdict, status);
         for (size_t i = 0; i < status->node_count; i++) {
@@ -623,11 +672,12 @@ static void judge_members(struct verdict *verdict, const struct placement_report
     const char *what = "a member of placement is silent";
     if (status->members.silent == 0) return;
     if (leaderless_ms(status).known)
-        find(verdict, NULL, what, leaderless_ms(status),
+        find(verdict, PLACEMENT_KIND_MEMBER_SILENT, NULL, what, leaderless_ms(status),
              "start it; if a majority is gone for good, see \"A placement member is lost\" in "
              "docs/troubleshooting.md");
     else
-        find(verdict, NULL, what, since(status, status->alarms_ms.members_silent),
+        find(verdict, PLACEMENT_KIND_MEMBER_SILENT, NULL, what,
+             since(status, status->alarms_ms.members_silent),
              "start or replace it: `flotilla admin members list`");
 }
 

@@ -1,16 +1,18 @@
 /* The verdict on a cluster: what is wrong, where, since when, and what to do. `flotilla admin
  * status`, the console and `flotilla top` all show this one.
  *
- * In JSON: findings: [{node (0: none in particular), what, advice, since_ms_ago, since_at_least}],
- * notes: [{node, what, advice}], healthy. */
+ * In JSON: findings: [{kind, node (0: none in particular), what, advice, since_ms_ago,
+ * since_at_least}], notes: [{kind, node, what, advice}], healthy. */
 #ifndef FLOTILLA_PLACEMENT_REPORT_HEALTH_H
 #define FLOTILLA_PLACEMENT_REPORT_HEALTH_H
 
+#include "placement/report/finding_kinds.h"
 #include "placement/report/report.h"
 
 struct placement_finding {
+    enum placement_kind kind;
     uint64_t node_id;      /* 0: it concerns no node in particular */
-    const char *node_name; /* NULL in that case */
+    const char *node_name; /* its name, or else its id and address; NULL without a node */
     const char *what, *advice;
     struct placement_figure since_ms_ago; /* not of a note */
     bool since_at_least;                  /* it may have begun earlier, when nobody was looking */

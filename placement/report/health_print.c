@@ -1,11 +1,8 @@
 /* The verdict for people and for programs. */
-#include <inttypes.h>
-
 #include "placement/report/health.h"
 
 static void print_what(const struct placement_finding *finding, struct buf *lines) {
-    if (finding->node_name)
-        buf_printf(lines, "node %" PRIu64 " (%s) ", finding->node_id, finding->node_name);
+    if (finding->node_name) buf_printf(lines, "node %s ", finding->node_name);
     buf_printf(lines, "%s", finding->what);
 }
 
@@ -31,6 +28,7 @@ void placement_health_print(const struct placement_health *health, struct buf *l
 
 static cJSON *add_finding(const struct placement_finding *finding, cJSON *list) {
     cJSON *object = json_add_object(list, NULL);
+    json_add_text(object, "kind", placement_kind_name(finding->kind));
     json_add_u64(object, "node", finding->node_id);
     json_add_text(object, "what", finding->what);
     json_add_text(object, "advice", finding->advice);

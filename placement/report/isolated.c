@@ -4,6 +4,7 @@
 
 #include "base/table.h"
 #include "placement/driver.h"
+#include "placement/report/advice.h"
 #include "placement/service/node_names.h"
 
 static bool range_begins_at(const struct placement_spans *spans, struct slice key) {
@@ -114,22 +115,37 @@ void placement_answer_isolated(const struct placement_driver *driver,
         answer_prefix(driver, at, json_add_object(list, NULL), answer->lines);
 }
 
-void placement_advise_on_isolated(const struct placement_driver *driver, cJSON *list) {
+/* By the prefix's number, since the console shows notes to viewers who may see no keys. */
+static void say_shortfall(const struct placement_driver *driver, uint32_t at,
+                          struct placement_advice *note) {
+    const struct plan_isolated *progress = progress_of(driver, at);
     const uint32_t count = driver->state.options.isolations.count;
-    for (uint32_t at = 0; at < count; at++) {
-        if (!is_unmet(driver, at)) continue;
-        struct buf what = {0};
-        struct buf advice = {0};
-        /* By its number, since the console shows notes to viewers who may see no keys. */
-        buf_printf(&what, "isolated prefix %u of %u shares its leader's node, because ", at + 1,
-                   count);
-        say_obstacle(progress_of(driver, at), &what, &advice);
-        buf_printf(&advice, "; `flotilla admin rules get` lists the prefixes");
-        cJSON *object = json_add_object(list, NULL);
-        json_add_u64(object, "node", 0);
-        json_add_text(object, "what", buf_text(&what));
-        json_add_text(object, "advice", buf_text(&advice));
-        buf_done(&what);
-        buf_done(&advice);
+    if (is_unmet(driver, at)) {
+        buf_printf(&note->what, "isolated prefix %u of %u shares its leader's node, because ",
+                   at + 1, count);
+        say_obstacle(progress, &note->what, &note->advice);
+        return;
+    }
+    if (progress && progress->node_id && is_split_off(driver, at)) {
+        note->node_id = progress->node_id;
+        buf_printf(&note->what,
+                   "is not dedicated to isolated prefix %u of %u now: %u %s yet to move", at + 1,
+                   count, progress->leaders_to_move,
+                   progress->leaders_to_move == 1 ? "leader has" : "leaders have");
+    } else {
+        buf_printf(&note->what, "isolated prefix %u of %u ", at + 1, count);
+        say_progress(driver, at, &note->what);
+    }
+    buf_printf(&note->advice, "placement goes on by itself, but a node that has just started takes "
+                              "no leaders until the setting leaders-after has passed");
+}
+
+void placement_advise_on_isolated(const struct placement_driver *driver, cJSON *list) {
+    for (uint32_t at = 0; at < driver->state.options.isolations.count; at++) {
+        if (is_done(driver, at)) continue;
+        struct placement_advice note = {.kind = PLACEMENT_KIND_NOT_ISOLATED};
+        say_shortfall(driver, at, &note);
+        buf_printf(&note.advice, "; `flotilla admin rules get` lists the prefixes");
+        placement_advice_add_take(list, &note);
     }
 }

@@ -12,7 +12,7 @@
 /* Adds `isolated`, and a line for each prefix. */
 void placement_answer_isolated(const struct placement_driver *driver,
                                struct placement_answer *answer);
-/* Adds a note, as in advice.h, for each prefix that is unmet. */
+/* Adds a note, as in advice.h, for each prefix that has no node to itself now. */
 void placement_advise_on_isolated(const struct placement_driver *driver, cJSON *list);
 
 #endif

@@ -1,6 +1,7 @@
 #include "placement/report/outlook.h"
 
 #include "placement/report/advice.h"
+#include "placement/report/health.h"
 #include "placement/report/isolated.h"
 #include "placement/report/status_print.h"
 #include "placement/report/survival_print.h"
@@ -25,4 +26,23 @@ void placement_add_outlook(struct placement_driver *driver, const struct placeme
     if (status->role.role != CLUSTER_PRIMARY || status->restoring) return;
     const struct placement_holds holds = placement_status_holds(status);
     placement_advise_on_backups(&holds, list);
+}
+
+/* By way of the JSON, so that placement judges the very report that its readers do. */
+void placement_judge_unprobed(struct placement_driver *driver, uint64_t now_us,
+                              struct placement_health *health) {
+    struct buf lines = {0};
+    struct placement_report report = {0};
+    struct placement_member_list members;
+    struct placement_status status;
+    placement_driver_summary(driver, now_us, &status);
+    cJSON *json = placement_status_json(&status);
+    placement_add_outlook(driver, &status, &lines, json);
+    placement_report_decode_status(&report, json);
+    placement_driver_members(driver, now_us, &members);
+    placement_report_count_members(&report, &members, json);
+    placement_health_judge(health, &report, now_us / 1000);
+    placement_report_done(&report);
+    cJSON_Delete(json);
+    buf_done(&lines);
 }

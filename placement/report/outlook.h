@@ -12,4 +12,11 @@ struct placement_driver;
 void placement_add_outlook(struct placement_driver *driver, const struct placement_status *status,
                            struct buf *lines, cJSON *json);
 
+struct placement_health;
+
+/* Replaces `health` by the verdict on what placement knows without asking any server. It ends the
+ * life of the driver's last answer. */
+void placement_judge_unprobed(struct placement_driver *driver, uint64_t now_us,
+                              struct placement_health *health);
+
 #endif

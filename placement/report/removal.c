@@ -1,6 +1,7 @@
 #include "placement/report/removal.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 /* An answer about one node has no other's name, and no answer has that of a forgotten one. */
 static void print_missing(const struct placement_report *answer, struct buf *out) {
@@ -8,8 +9,8 @@ static void print_missing(const struct placement_report *answer, struct buf *out
     for (size_t i = 0; i < answer->missing_node_count; i++) {
         uint64_t id = answer->missing_nodes[i];
         const struct placement_report_node *node = placement_report_find_node(answer, id);
-        buf_printf(out, "%s%" PRIu64, i > 0 ? ", " : "", id);
-        if (node) buf_printf(out, ": %s", node->name);
+        buf_printf(out, "%s%s", i > 0 ? ", " : "", placement_report_word(answer, id).text);
+        if (node && strcmp(node->name, node->address) == 0) buf_printf(out, ": %s", node->address);
     }
     buf_printf(out, ")");
 }
@@ -23,7 +24,7 @@ void placement_advise_on_majority(const struct placement_report *answer, struct 
     }
     buf_printf(out, "; only if they are gone for good, run `flotilla admin unsafe-recover");
     for (size_t i = 0; i < answer->missing_node_count; i++)
-        buf_printf(out, " %" PRIu64, answer->missing_nodes[i]);
+        buf_printf(out, " %s", placement_report_argument(answer, answer->missing_nodes[i]).text);
     buf_printf(out, "`, which may lose acknowledged writes");
 }
 
@@ -62,8 +63,8 @@ bool placement_removal_lacks_nodes(const struct placement_report *answer, struct
     if (shortage->by_rule)
         buf_printf(why, " where the rule allows, or change the rule (`flotilla admin rules get`)");
     if (has_begun(node))
-        buf_printf(why, "; `flotilla admin node undrain %" PRIu64 "` cancels the pending removal",
-                   node->id);
+        buf_printf(why, "; `flotilla admin node undrain %s` cancels the pending removal",
+                   placement_report_argument(answer, node->id).text);
     return true;
 }
 

@@ -1,5 +1,6 @@
 #include "placement/report/report.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "base/memory.h"
@@ -85,6 +86,7 @@ static const struct placement_shape last_range_shape =
 
 static const struct placement_field advice_fields[] = {
     {PLACEMENT_VALUE(struct placement_report_advice, node)},
+    {PLACEMENT_VALUE(struct placement_report_advice, kind)},
     {PLACEMENT_VALUE(struct placement_report_advice, what)},
     {PLACEMENT_VALUE(struct placement_report_advice, advice)},
     {PLACEMENT_VALUE(struct placement_report_advice, unhealthy)},
@@ -215,6 +217,15 @@ struct placement_node_word placement_report_word(const struct placement_report *
     const struct placement_report_node *node = placement_report_find_node(report, node_id);
     const bool is_named = node && strcmp(node->name, node->address) != 0;
     return placement_node_word(node_id, is_named ? slice_from_text(node->name) : SLICE_EMPTY);
+}
+
+struct placement_node_word placement_report_argument(const struct placement_report *report,
+                                                     uint64_t node_id) {
+    const struct placement_node_word word = placement_report_word(report, node_id);
+    bool is_plain = isalnum((unsigned char)word.text[0]);
+    for (const char *at = word.text; *at; at++)
+        if (!isalnum((unsigned char)*at) && !strchr("-_.", *at)) is_plain = false;
+    return is_plain ? word : placement_node_word(node_id, SLICE_EMPTY);
 }
 
 const struct placement_report_node *

@@ -85,7 +85,7 @@ struct placement_report_shortage {
 
 struct placement_report_advice {
     uint64_t node;
-    const char *what, *advice;
+    const char *kind, *what, *advice;
     bool unhealthy;
 };
 
@@ -165,6 +165,9 @@ struct placement_report_node *placement_report_find_node(const struct placement_
 /* The node's name, or its id if it has none or is not in the report. */
 struct placement_node_word placement_report_word(const struct placement_report *report,
                                                  uint64_t node_id);
+/* For a command that is meant to be pasted: the id also if a shell would interpret the name. */
+struct placement_node_word placement_report_argument(const struct placement_report *report,
+                                                     uint64_t node_id);
 /* The subject of the answer about one node; a blank node if the answer has none. */
 const struct placement_report_node *placement_report_subject(const struct placement_report *report);
 bool placement_report_node_is(const struct placement_report_node *node,

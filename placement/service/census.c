@@ -1,6 +1,7 @@
 /* The counts over all ranges that status shows, for a cluster with too many ranges to count while
  * requests for timestamps wait. The leader counts them again and again, a slice in each turn. */
 #include "base/memory.h"
+#include "placement/service/node_names.h"
 #include "placement/service/service.h"
 #include "raft/membership/configuration.h"
 #include "raft/membership/id_set.h"
@@ -49,10 +50,12 @@ static struct placement_servers list_servers(struct placement_driver *driver,
                                                      status->node_count + members.count);
     for (uint32_t i = 0; i < status->node_count; i++) {
         const struct placement_node_status *node = &status->nodes[i];
-        items[i] = (struct placement_server){.id = node->node_id,
-                                             .is_live = node->alive && !node->set_back,
-                                             .address = node->address,
-                                             .labels = node->labels};
+        items[i] =
+            (struct placement_server){.id = node->node_id,
+                                      .is_live = node->alive && !node->set_back,
+                                      .address = node->address,
+                                      .name = placement_given_name(&driver->state, node->node_id),
+                                      .labels = node->labels};
     }
     for (uint32_t i = 0; i < members.count; i++)
         items[status->node_count + i] = (struct placement_server){

@@ -1,6 +1,6 @@
 /* What people read for a node: its name, or its id if it has none. A table shows the word alone,
- * and a sentence puts "node" before it. A command that is meant to be pasted has the id, because a
- * name may hold characters that a shell interprets. */
+ * and a sentence puts "node" before it. A command that is meant to be pasted has the id, unless the
+ * name is known to hold no character that a shell interprets. */
 #ifndef FLOTILLA_PLACEMENT_NODE_NAMES_H
 #define FLOTILLA_PLACEMENT_NODE_NAMES_H
 

@@ -123,7 +123,11 @@ static void add_server_level(struct placement_survival *survival,
     for (uint32_t i = 0; i < count; i++) {
         if ((i >= servers->node_count) != of_members) continue;
         buf_clear(&name);
-        buf_printf(&name, "%s %" PRIu64, level->name, servers->items[i].id);
+        buf_printf(&name, "%s ", level->name);
+        if (servers->items[i].name.len > 0)
+            buf_append(&name, servers->items[i].name);
+        else
+            buf_printf(&name, "%" PRIu64, servers->items[i].id);
         level->domain_of[i] = level->domain_count;
         level->domains[level->domain_count++] = (struct placement_domain){
             .name = arena_copy_text(&survival->arena, slice_from_buf(&name))};
@@ -214,6 +218,7 @@ uint64_t placement_servers_fingerprint(const struct placement_servers *servers) 
         encode_u8(&bytes, server->is_live);
         encode_u8(&bytes, (uint8_t)server->role);
         encode_bytes(&bytes, server->address);
+        encode_bytes(&bytes, server->name);
         encode_bytes(&bytes, server->labels);
     }
     const uint64_t fingerprint = checksum64(slice_from_buf(&bytes)) | 1; /* 0 is an empty one's */

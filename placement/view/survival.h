@@ -23,6 +23,7 @@ struct placement_server {
     struct slice address;
     struct slice labels;      /* of a node */
     enum placement_role role; /* of a member */
+    struct slice name;        /* of a node; empty: it has none */
 };
 
 struct placement_servers {

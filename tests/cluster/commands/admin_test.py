@@ -85,7 +85,7 @@ class Admin(unittest.TestCase):
             status = c.admin("status", "--timeout-ms", cluster.FAR_DEADLINE_MS)
             node = next(n for n in status["nodes"] if n["id"] == 2)
             self.assertEqual((node["answers"], node["healthy"], node["state"]), (False, False, None))
-            self.assertRegex(admin("status")[1], r"(?m)^node 2 at .* DOES NOT SERVE: ")
+            self.assertRegex(admin("status")[1], rf"(?m)^node {c.word(2)} at .* DOES NOT SERVE: ")
             wait_until("the others answer", lambda: "2 of 3 nodes are serving" in admin("status")[1])
         finally:
             frozen.resume()
@@ -140,7 +140,7 @@ class Admin(unittest.TestCase):
         node = wait_until("placement hears it",
                           lambda: next((n for n in c.status()["nodes"] if n["address"] == address), None))
         self.assertEqual((node["alive"], node["answers"], node["healthy"]), (True, False, False))
-        self.assertRegex(admin("status")[1], rf"(?m)^node 4 at {address} DOES NOT SERVE: ")
+        self.assertRegex(admin("status")[1], rf"(?m)^node {c.word(4)} at {address} DOES NOT SERVE: ")
         self.assertIn("overloaded", next(finding["advice"] for finding in c.status()["findings"]
                                          if finding["node"] == node["id"]))
         lost.kill()

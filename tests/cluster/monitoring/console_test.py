@@ -358,7 +358,7 @@ class Console(unittest.TestCase):
         wait_api("overview", lambda o: o["availability"] == {
             "no_majority": 0, "no_leader": 0, "under_replicated": o["range_count"], "unavailable": []})
         self.assertRegex(top()[1], r"(?s)^(?!.*UNAVAILABLE).* node1 +under-replicated \[")
-        self.assertRegex(top()[1], "note: node node1 is drained.*undrain 1")
+        self.assertRegex(top()[1], "note: node node1 is drained.*undrain node1")
         load.kill()
         c.router.kill()
         c.nodes[0].kill()

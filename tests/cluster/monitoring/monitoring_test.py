@@ -33,6 +33,7 @@ STANDBY_LAG = "flotilla_cluster_standby_lag_seconds"  # a primary has none; stan
 STANDBY_STALLED = "flotilla_cluster_standby_stalled"  # likewise; pair_life_test.py reads it
 FIRING = 'group by (alertname) (ALERTS{alertstate="firing", alertname=~"%s"})'
 EVER_FIRED = 'group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1h]))'
+FINDINGS = "flotilla_cluster_findings"
 CALLS = "flotilla_client_call_seconds_count"
 
 
@@ -104,16 +105,19 @@ def expect_firing(before, during, alerts, among):
 
 def expect_alerts(input_series, query, alerts):
     samples = [{"labels": f'{{alertname="{alert}"}}', "value": 1} for alert in alerts]
-    test = {"interval": "1m", "input_series": input_series, "promql_expr_test": [
-        {"expr": query, "eval_time": f"{MINUTES}m", "exp_samples": samples}]}
+    judge({"input_series": input_series, "promql_expr_test": [
+        {"expr": query, "eval_time": f"{MINUTES}m", "exp_samples": samples}]})
+
+
+def judge(test):
     with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
-        json.dump({"rule_files": [str(DOCS / "alerts.yml")], "tests": [test]}, file)
+        json.dump({"rule_files": [str(DOCS / "alerts.yml")], "tests": [{"interval": "1m", **test}]}, file)
         file.flush()
         promtool("test", "rules", file.name)
 
 
-def sample(process, series):
-    return scrape(process, c.certs("monitor")).get(series, 0)
+def sample(process, series, absent=0):
+    return scrape(process, c.certs("monitor")).get(series, absent)
 
 
 def put():
@@ -196,6 +200,30 @@ class Histories(unittest.TestCase):
     def test_a_small_disk_refuses_writes_with_a_fifth_free(self):
         self.expect({"flotilla_storage_disk_bytes": "1000x30", "flotilla_storage_disk_free_bytes": "200x30",
                      "flotilla_range_refused_no_space_total": "0x20 1x9"}, "DiskRefusesWrites")
+
+    def test_a_finding_without_an_alert_of_its_own(self):
+        for kind, alerts in ("placement-blocked", ["NotHealthy"]), ("new", ["NotHealthy"]), ("damaged", []):
+            self.expect({f'{FINDINGS}{{job="flotilla",level="finding",kind="{kind}"}}': "1x30"}, *alerts)
+
+    def test_alerts_name_the_node(self):
+        Incidents.provoked.add("FlotillaNoteStands")
+        node = {"job": "flotilla", "node": "3", "node_name": "db1"}
+        for alert, metric, labels, value, summary in [
+            ("NodeDown", "flotilla_cluster_node_up", node, 0, ": placement gets no heartbeats from node db1."),
+            ("NodeDown", "flotilla_cluster_node_up", {"job": "flotilla", "node": "3"}, 0,
+             ": placement gets no heartbeats from node 3."),
+            ("NodeUnfit", "flotilla_cluster_node_unfit", node | {"reason": "lag"}, 1, ": node db1 is unfit: lag."),
+            ("NotHealthy", FINDINGS, node | {"kind": "stall"}, 1, " is not healthy: stall at node db1."),
+            ("NoteStands", FINDINGS, {"job": "flotilla", "kind": "repair-paused"}, 1,
+             ": for an hour, the status has noted repair-paused."),
+        ]:
+            level = {"level": "note" if alert == "NoteStands" else "finding"}
+            series = ",".join(f'{name}="{text}"' for name, text in (labels | level).items())
+            description = re.search(rf'(?s)alert: Flotilla{alert}\n.*?description: "(.*?)"', RULES)[1]
+            expected = {"exp_labels": labels | {"severity": "warning"},
+                        "exp_annotations": {"summary": "flotilla" + summary, "description": description}}
+            judge({"input_series": [{"series": f"{metric}{{{series}}}", "values": f"{value}x70"}],
+                   "alert_rule_test": [{"eval_time": "70m", "alertname": f"Flotilla{alert}", "exp_alerts": [expected]}]})
 
     def test_a_server_keeps_restarting(self):
         self.expect(self.starts("1x7 2x7 3x7 4x7"), "ProcessRestarts")
@@ -383,13 +411,14 @@ class Incidents(unittest.TestCase):
         self.expect("DiskRefusesWrites", "CallsFail", silent=["ProcessRestarts"])
 
     def test_5_two_of_three_nodes_die(self):
+        labels = f'node="{c.node_id(1)}",node_name="node2"'
         for node in c.nodes[1:]:
             node.kill()
         # A quiet leader learns that it has no majority only from a request.
         writer = Process("put", c.directory, put()).launch()
         self.addCleanup(lambda: writer.running() and writer.kill())
         wait_until("it is noticed", lambda: sample(c.placement, "flotilla_cluster_ranges_without_leader") and not sample(
-            c.placement, f'flotilla_cluster_node_up{{node="{c.node_id(1)}"}}'), poll_s=0.2)
+            c.placement, f'flotilla_cluster_node_up{{{labels}}}', 1), poll_s=0.2)
         self.expect("ProcessDown", "NodeDown", "RangesUnderReplicated", "RangesWithoutLeader",
                     silent=["PlacementHasNoLeader"])
 

@@ -63,7 +63,7 @@ class Retiring(unittest.TestCase):
         self.admin("node", "drain", 4)
         self.assertIn("undrain the others", self.refusal("decommission", 3))
         wait_until("a drain is healthy", lambda: self.attempt("status", "--check")[0] == 0, 30, 0.2)
-        self.assertRegex(self.admin("status"), "NOTE: node 4 .* is drained")
+        self.assertRegex(self.admin("status"), rf"NOTE: node {c.word(4)} (\S+ )?is drained")
         self.follow(c.status()["notes"][0]["advice"])
         self.assertEqual([n for n in c.status()["notes"] if "paused" not in n["what"]], [])
 
@@ -91,10 +91,10 @@ class Retiring(unittest.TestCase):
         self.admin("status", "--check", "--json", code=1)
         self.admin("status", "--check", "--watch", code=2)
         nodes, recovery = advice.split("; ")
-        self.assertRegex(nodes, r"start the missing nodes \(2: \S+, 4: \S+\)")
+        self.assertRegex(nodes, rf"start the missing nodes \({c.word(2)}(: \S+)?, {c.word(4)}(: \S+)?\)")
         for refusal in (self.refusal("decommission", 2),
                         self.admin("node", "forget", 2, "--yes", code=1)):
-            self.assertRegex(refusal, r"start the missing nodes \(2: \S+, 4\); ")
+            self.assertRegex(refusal, rf"start the missing nodes \({c.word(2)}(: \S+)?, 4\); ")
             self.assertIn(recovery, refusal)
         self.follow(advice, "--yes")
         self.assertIn("kept", run(["get", "key", *router])[1])

@@ -196,6 +196,30 @@ Test(placement_outlook, a_repair_says_what_it_waits_for) {
     expect_status("2 of 2 ranges already lack a live majority");
 }
 
+Test(placement_outlook, a_risk_names_the_nodes) {
+    run_with_nodes(2, 5);
+    expect_status("the loss of node 1 stops");
+    commit_command((struct placement_command){.kind = PLACEMENT_NODE_SET,
+                                              .node = {1, PLACEMENT_NODE_NAME, TEXT("oak")}});
+    expect_status("the loss of node oak stops 2 of 2 ranges; the cluster also needs node 2\n");
+}
+
+Test(placement_outlook, placement_judges_without_probes) {
+    struct placement_health health = {0};
+    placement_judge_unprobed(driver, group.now_us, &health);
+    cr_assert(health.healthy && health.notes.count == 1);
+    cr_assert_eq(health.notes.items[0].kind, PLACEMENT_KIND_REPAIR_PAUSED);
+    group.cut[follower(0)->id] = true;
+    run_with_nodes(2, 5);
+    placement_judge_unprobed(driver, group.now_us, &health);
+    cr_assert_eq(health.findings.count, 3);
+    cr_assert_eq(health.findings.items[0].kind, PLACEMENT_KIND_NODE_SILENT);
+    cr_assert_eq(health.findings.items[0].node_id, 3);
+    cr_assert_eq(health.findings.items[1].kind, PLACEMENT_KIND_UNDER_REPLICATED);
+    cr_assert_eq(health.findings.items[2].kind, PLACEMENT_KIND_MEMBER_SILENT);
+    placement_health_done(&health);
+}
+
 Test(placement_outlook, keys_whose_range_has_not_reported_leave_it_unknown) {
     struct placement_descriptor left = {0};
     placement_descriptor_copy(&left, &driver->state.ranges[0].descriptor);

@@ -113,9 +113,9 @@ static cJSON *full_status(void) {
     /* outlook_test.c reads these from their printer, which needs a driver. */
     json_add_bool(full, "repair_paused", true);
     json_add_u64(full, "replace_after_ms", 1);
-    cJSON_AddItemToObject(
-        full, "advice",
-        cJSON_Parse("[{\"node\":1,\"what\":\"a\",\"advice\":\"b\",\"unhealthy\":false}]"));
+    cJSON_AddItemToObject(full, "advice",
+                          cJSON_Parse("[{\"kind\":\"labels\",\"node\":1,\"what\":\"a\",\"advice\":"
+                                      "\"b\",\"unhealthy\":false}]"));
     return full;
 }
 
@@ -240,7 +240,50 @@ Test(placement_report, a_finding_without_a_date_is_counted_from_the_first_verdic
     for (uint64_t now_ms = 1000; now_ms <= 3000; now_ms += 1000)
         placement_health_judge(&health, &report, now_ms);
     placement_health_print(&health, &text);
-    cr_assert(strstr(buf_text(&text), "node 1 (a) does not serve clients, for at least 2.0 s"));
+    cr_assert(strstr(buf_text(&text), "node a does not serve clients, for at least 2.0 s"));
+}
+
+/* Its heartbeats are not missed until two seconds after it was killed. */
+Test(placement_report, the_advice_on_a_node_that_does_not_answer_allows_for_its_death) {
+    parse(oldest_status);
+    placement_report_decode_status(&report, json);
+    report.nodes[0].probe.has_problem = true;
+    placement_health_judge(&health, &report, 0);
+    cr_assert_eq(health.findings.items[0].kind, PLACEMENT_KIND_NODE_NOT_SERVING);
+    cr_assert(strstr(health.findings.items[0].advice, "start it if it has just stopped"));
+    report.nodes[0].probe.answers = true;
+    placement_health_judge(&health, &report, 0);
+    cr_assert(strstr(health.findings.items[0].advice, "is starting or stopping"));
+}
+
+Test(placement_report, a_command_has_the_name_only_if_a_shell_leaves_it_alone) {
+    static const char *const rows[][3] = {
+        {"db-1.eu", "node db-1.eu is silent", "decommission db-1.eu`"},
+        {"a;b", "node a;b is silent", "decommission 1`"},
+        {"-x", "node -x is silent", "decommission 1`"},
+        {"a:1", "node 1 (a:1) is silent", "decommission 1`"}};
+    parse(oldest_status);
+    placement_report_decode_status(&report, json);
+    report.nodes[0].alive = false;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        report.nodes[0].name = rows[i][0];
+        buf_clear(&text);
+        placement_health_judge(&health, &report, 0);
+        placement_health_print(&health, &text);
+        cr_expect(strstr(buf_text(&text), rows[i][1]) && strstr(buf_text(&text), rows[i][2]), "%s",
+                  buf_text(&text));
+    }
+}
+
+Test(placement_report, advice_of_another_release_keeps_its_level) {
+    parse(oldest_status);
+    cJSON_AddItemToObject(
+        json, "advice",
+        cJSON_Parse("[{},{\"kind\":\"labels\"},{\"kind\":\"labels\",\"unhealthy\":true}]"));
+    cr_assert(!is_healthy() && health.findings.count == 1 && health.notes.count == 2);
+    cr_assert_eq(health.findings.items[0].kind, PLACEMENT_KIND_OTHER);
+    cr_assert_eq(health.notes.items[0].kind, PLACEMENT_KIND_OTHER_NOTE);
+    cr_assert_eq(health.notes.items[1].kind, PLACEMENT_KIND_LABELS);
 }
 
 /* Replaces or deletes one value, at any depth. */
