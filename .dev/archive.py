@@ -42,6 +42,7 @@ DOCUMENTS = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LIC
              "examples/*.c", "examples/*.go", "examples/*.mts", "examples/*.py",
              "examples/ticket_shop/*.md", "examples/ticket_shop/*.py", "examples/compose/*.yaml",
              "examples/kubernetes/*.yaml", "examples/kubernetes/*.sh", "examples/java/*",
+             "examples/helm/**/*",
              "rpc/proto/flotilla/v1/kv.proto", "rpc/proto/flotilla/v1/auth.proto",
              "rpc/proto/flotilla/v1/ledger.proto"]
 NOTICE = """\

@@ -1,3 +1,4 @@
+# Rendered from examples/helm by ./dev chart.
 # An idle pod with root's certificate: kubectl exec deploy/admin -- flotilla admin status
 apiVersion: apps/v1
 kind: Deployment
@@ -16,11 +17,22 @@ spec:
       securityContext:
         runAsNonRoot: true
         fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch # or every start makes all data group-writable
         seccompProfile: {type: RuntimeDefault}
       terminationGracePeriodSeconds: 1
       containers:
         - name: admin
           image: flotilla:local
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 10m
+              memory: 64Mi
           command: [sleep, infinity]
           env:
             - name: NAMESPACE
@@ -32,13 +44,6 @@ spec:
                 placement-2.placement.$(NAMESPACE).svc:7001
             - {name: FLOTILLA_ROUTER, value: "flotilla:7101"}
             - {name: FLOTILLA_CERTS_DIR, value: /etc/flotilla/certs}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          resources:
-            requests: {cpu: 10m, memory: 64Mi}
-            limits: {memory: 1Gi}
           volumeMounts:
             - {name: scratch, mountPath: /var/lib/flotilla}
             - {name: certs, mountPath: /etc/flotilla/certs, readOnly: true}

@@ -1,4 +1,5 @@
-# A continuous backup of the last seven days. It fails until its user exists: docs/containers.md.
+# Rendered from examples/helm by ./dev chart.
+# A continuous backup.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -15,7 +16,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 500Gi} # up to ten compressed copies, and the changes
+          requests: {storage: 500Gi}
   template:
     metadata:
       labels: {app: flotilla-backup}
@@ -25,12 +26,22 @@ spec:
       securityContext:
         runAsNonRoot: true
         fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
+        fsGroupChangePolicy: OnRootMismatch # or every start makes all data group-writable
         seccompProfile: {type: RuntimeDefault}
       terminationGracePeriodSeconds: 60
       containers:
         - name: backup
           image: flotilla:local
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 100m
+              memory: 256Mi
           command:
             - sh
             - -uc
@@ -40,7 +51,7 @@ spec:
               trap 'kill -INT $!; wait $!; exit $?' TERM
               wait $!
           env:
-            - {name: TARGET, value: /var/lib/flotilla/backup} # or s3://BUCKET/PATH
+            - {name: TARGET, value: "/var/lib/flotilla/backup"} # or s3://BUCKET/PATH
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: FLOTILLA_PLACEMENT
@@ -49,13 +60,6 @@ spec:
                 placement-1.placement.$(NAMESPACE).svc:7001,
                 placement-2.placement.$(NAMESPACE).svc:7001
             - {name: FLOTILLA_CERTS_DIR, value: /etc/flotilla/certs}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          resources:
-            requests: {cpu: 100m, memory: 256Mi}
-            limits: {memory: 1Gi}
           volumeMounts:
             - {name: data, mountPath: /var/lib/flotilla}
             - {name: certs, mountPath: /etc/flotilla/certs, readOnly: true}

@@ -1,11 +1,13 @@
 # Three placement members and three nodes, with TLS and a backup. See docs/containers.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
+sortOptions: {order: fifo} # the guard comes first, and the nodes last
 resources:
+  - guard.yaml
   - placement.yaml
-  - nodes.yaml
   - admin.yaml
   - backup.yaml
+  - nodes.yaml
 images:
   - name: flotilla
     newName: flotilla # where you pushed the image

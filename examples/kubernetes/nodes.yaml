@@ -1,3 +1,13 @@
+# Rendered from examples/helm by ./dev chart.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: node
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: flotilla-node}
+---
 # For clients: leads to the nodes that are ready.
 apiVersion: v1
 kind: Service
@@ -21,19 +31,11 @@ spec:
     - {name: grpc, port: 7101}
     - {name: https, port: 8001}
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: node
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: flotilla-node}
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: node
+  labels: {app: flotilla-node}
 spec:
   serviceName: node
   replicas: 3
@@ -74,6 +76,16 @@ spec:
       containers:
         - name: node
           image: flotilla:local
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: "1"
+              memory: 4Gi
           # All pods mount the same secret. Links pick this pod's files, and follow a renewal.
           command:
             - sh
@@ -123,17 +135,10 @@ spec:
             # The next pod may stop once this one is ready, which is when it has caught up. DNS may
             # give out its old address for 30 seconds. Evictions ignore minReadySeconds.
             initialDelaySeconds: 60
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           lifecycle:
             # The service stops sending new clients meanwhile. SIGTERM then drains the node.
             preStop:
               exec: {command: [sleep, "5"]}
-          resources:
-            requests: {cpu: "1", memory: 4Gi}
-            limits: {memory: 4Gi} # the node takes at most half as its budget
           volumeMounts:
             - {name: data, mountPath: /var/lib/flotilla}
             - {name: certs, mountPath: /etc/flotilla/certs, readOnly: true}

@@ -1,3 +1,13 @@
+# Rendered from examples/helm by ./dev chart.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: placement
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: flotilla-placement}
+---
 # The console, for those with a certificate: kubectl port-forward service/console 8001
 apiVersion: v1
 kind: Service
@@ -21,15 +31,6 @@ spec:
   ports:
     - {name: grpc, port: 7001}
     - {name: https, port: 8001}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: placement
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: flotilla-placement}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -75,10 +76,21 @@ spec:
       containers:
         - name: placement
           image: flotilla:local
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 500m
+              memory: 1Gi
           command: [flotilla-member]
           args:
             - --listen=0.0.0.0:7001
             - --advertise=$(POD).placement.$(NAMESPACE).svc:7001
+            - --backup-user
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -105,16 +117,9 @@ spec:
           readinessProbe:
             exec: {command: [flotilla-probe, readyz]}
             timeoutSeconds: 5
-            # The next pod may stop once this one is ready. DNS may give out the old address for
-            # 30 seconds, and then this pod must catch up. Evictions ignore minReadySeconds.
+            # The next pod may stop once this one is ready, which is when it has caught up. DNS may
+            # give out its old address for 30 seconds. Evictions ignore minReadySeconds.
             initialDelaySeconds: 60
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          resources:
-            requests: {cpu: 500m, memory: 1Gi}
-            limits: {memory: 1Gi}
           volumeMounts:
             - {name: data, mountPath: /var/lib/flotilla}
             - {name: certs, mountPath: /etc/flotilla/certs, readOnly: true}

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Prints the secrets that the manifests mount, for `kubectl apply --server-side -f -`.
+# Prints the secrets that the manifests and the chart use, for `kubectl apply --server-side -f -`.
 #
 #     secrets.sh DIRECTORY [NODES [NAMESPACE [CLUSTER_DOMAIN]]]
 #
@@ -69,6 +69,7 @@ for name in root backup monitor; do
 done
 issue placement create-node placement --hosts \
     "localhost,$(names_of placement),$(names_of console)"
+issue router create-node router --hosts "localhost,$(names_of router)"
 for ((i = 0; i < nodes; i++)); do
     issue "node-$i" create-node "node:node-$i" \
         --hosts "localhost,$(names_of flotilla),$(names_of "node-$i.node")"
@@ -77,7 +78,7 @@ done
 # All or nothing: applying half of a secret would delete the keys of running nodes.
 secrets=$(
     set -e
-    for name in root backup placement; do
+    for name in root backup monitor placement router; do
         begin_secret $name
         print_pair tls $name
     done

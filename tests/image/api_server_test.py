@@ -32,7 +32,7 @@ class Plane(control_plane.ControlPlane):
         """Creates an object from its YAML, and returns the error or the warning, if any."""
         found = yaml.safe_load(text)
         path = ("/apis/" if "/" in found["apiVersion"] else "/api/") + found["apiVersion"]
-        if found["kind"] != "Namespace":
+        if found["kind"] not in ("Namespace", "ValidatingWebhookConfiguration"):
             path += f"/namespaces/{manifests.NAMESPACE}"
         with contextlib.closing(self.connect()) as connection:
             connection.request(

@@ -1,7 +1,6 @@
 """The life of a cluster in the pods of examples/kubernetes, as docs/containers.md describes it."""
 import json
 import os
-import pathlib
 import re
 import shutil
 
@@ -49,10 +48,7 @@ def pods_wait_until_the_cluster_is_created(pods):
     flotilla(pods, "put greeting hello")
 
 
-def the_backup_runs_once_it_has_its_user(pods):
-    assert pods.start("backup-0").parent.wait(60) != 0
-    manual = pathlib.Path(cluster.ROOT, "docs/containers.md").read_text()
-    pods["admin"].run("sh", "-ec", re.search(r"deploy/admin -- sh -ec '(.*?)'", manual, re.S)[1])
+def the_backup_has_its_user_from_the_start(pods):
     backup = pods.start("backup-0")
     backup.wait_for_log("restorable")
     containers.check_backup(backup, backup.spec.entrypoint[-1])
@@ -175,7 +171,7 @@ def no_write_was_lost(pods):
 
 def main():
     pods = Pods()
-    for step in (pods_wait_until_the_cluster_is_created, the_backup_runs_once_it_has_its_user,
+    for step in (pods_wait_until_the_cluster_is_created, the_backup_has_its_user_from_the_start,
                  the_services_have_certificates_for_all_their_names,
                  a_node_is_process_1_and_not_root,
                  a_node_takes_its_budget_from_the_limit, zones_come_from_labels_or_by_command,

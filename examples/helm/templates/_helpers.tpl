@@ -1,0 +1,128 @@
+{{/* The number of nodes: that of the values, or the present one if it is higher. */}}
+{{- define "flotilla.nodes" -}}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace "node" -}}
+{{- max .Values.nodes.replicas (dig "spec" "replicas" 0 $live) -}}
+{{- end }}
+
+{{/* The secret with a certificate. Takes the root and the certificate's name. */}}
+{{- define "flotilla.secret" -}}
+{{- index . 1 }}{{ if (first .).Values.tls.certManager.enabled }}-tls{{ end -}}
+{{- end }}
+
+{{/* The metadata of a pod. Takes its label and its section of the values. */}}
+{{- define "flotilla.podMetadata" -}}
+labels: {app: {{ first . }}}
+{{- with (last .).podAnnotations }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* What the specs of all pods share. Takes the root and the pod's section of the values. */}}
+{{- define "flotilla.pod" -}}
+enableServiceLinks: false # flotilla refuses unknown variables, such as FLOTILLA_SERVICE_HOST
+securityContext:
+  runAsNonRoot: true
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch # or every start makes all data group-writable
+  seccompProfile: {type: RuntimeDefault}
+{{- with (first .).Values.image.pullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- range $key, $value := pick (last .) "nodeSelector" "tolerations" "priorityClassName" }}
+{{- if $value }}
+{{ toYaml (dict $key $value) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* What all containers share. Takes the same. */}}
+{{- define "flotilla.container" -}}
+{{- $image := (first .).Values.image -}}
+image: {{ $image.repository }}:{{ $image.tag }}
+{{- with $image.pullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+resources: {{- toYaml (last .).resources | nindent 2 }}
+{{- end }}
+
+{{/* The variables that lead to placement, and the user's own. Takes a section of the values. */}}
+{{- define "flotilla.env" -}}
+- name: NAMESPACE
+  valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+- name: FLOTILLA_PLACEMENT
+  value: >-
+    placement-0.placement.$(NAMESPACE).svc:7001,
+    placement-1.placement.$(NAMESPACE).svc:7001,
+    placement-2.placement.$(NAMESPACE).svc:7001
+{{- with .env }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* A server's probes. Takes the seconds before the first test of readiness. */}}
+{{- define "flotilla.probes" -}}
+startupProbe:
+  exec: {command: [flotilla-probe, healthz]}
+  timeoutSeconds: 5
+  failureThreshold: 180
+livenessProbe:
+  exec: {command: [flotilla-probe, healthz]}
+  timeoutSeconds: 5
+  failureThreshold: 30
+readinessProbe:
+  exec: {command: [flotilla-probe, readyz]}
+  timeoutSeconds: 5
+  {{- if . }}
+  # The next pod may stop once this one is ready, which is when it has caught up. DNS may
+  # give out its old address for 30 seconds. Evictions ignore minReadySeconds.
+  initialDelaySeconds: {{ . }}
+  {{- end }}
+{{- end }}
+
+{{/* The spec of a volume claim. Takes a `storage` of the values. */}}
+{{- define "flotilla.claim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .storageClass }}
+storageClassName: {{ eq . "-" | ternary "" . | quote }}
+{{- end }}
+resources:
+  requests: {storage: {{ .size }}}
+{{- end }}
+
+{{/* One pod to a machine, and evenly over the zones. Takes the root and the pods' label. */}}
+{{- define "flotilla.spread" -}}
+{{- $zones := (first .).Values.zones -}}
+affinity:
+  podAntiAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      - topologyKey: kubernetes.io/hostname
+        labelSelector:
+          matchLabels: {app: {{ last . }}}
+  {{- with $zones.names }}
+  nodeAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      nodeSelectorTerms:
+        - matchExpressions:
+            - {key: topology.kubernetes.io/zone, operator: In, values: {{ toJson . }}}
+  {{- end }}
+{{- if $zones.enabled }}
+topologySpreadConstraints:
+  - topologyKey: topology.kubernetes.io/zone
+    maxSkew: 1
+    whenUnsatisfiable: DoNotSchedule
+    labelSelector:
+      matchLabels: {app: {{ last . }}}
+{{- end }}
+{{- end }}
+
+{{/* How the nodes and the members are started and updated. Takes the root. */}}
+{{- define "flotilla.updates" -}}
+podManagementPolicy: Parallel # a pod may need the others to become ready; updates go one by one
+{{- if eq .Values.updateStrategy "Job" }}
+updateStrategy: {type: OnDelete, rollingUpdate: null}
+{{- end }}
+{{- end }}
