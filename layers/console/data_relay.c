@@ -1,9 +1,8 @@
 #include "layers/console/data_relay.h"
 
-#include <inttypes.h>
-
 #include "base/assert.h"
 #include "base/memory.h"
+#include "placement/report/inspect.h"
 
 #define QUERIES_MAX 16U
 /* Most of the work is gRPC's, and cannot be timed here. These are several times what it takes. */
@@ -64,6 +63,7 @@ bool console_data_admit(struct console_data_relay *data, const struct console_co
 struct question {
     struct console_data_relay *data;
     struct console_asker asker;
+    const struct placement_driver *driver;
     uint64_t node_id;
     struct buf json; /* the origin, and then the whole answer */
 };
@@ -78,7 +78,9 @@ static void fail(struct question *question, const struct rpc_status *cause) {
     struct buf text = {0};
     console_relay_note(&question->data->relay,
                        &(struct console_relayed){.node_id = question->node_id, .status = *cause});
-    buf_printf(&text, "node %" PRIu64 " could not read the data: ", question->node_id);
+    buf_printf(&text, "node ");
+    placement_inspect_node_word(question->driver, question->node_id, &text);
+    buf_printf(&text, " could not read the data: ");
     buf_append(&text, cause->text);
     question->asker.done(question->asker.ctx,
                          &(struct rpc_status){RPC_ABORTED, slice_from_buf(&text)}, SLICE_EMPTY);
@@ -118,7 +120,8 @@ void console_data_ask_take(struct console_data_relay *data,
     struct rpc_console_query onward = *query;
     onward.forwarded = true;
     struct question *question = MEMORY_NEW(struct question);
-    *question = (struct question){.data = data, .asker = asker, .node_id = data->relay.node_id};
+    *question = (struct question){
+        .data = data, .asker = asker, .driver = collector->driver, .node_id = data->relay.node_id};
     json_print_take(&question->json, origin);
     rpc_console_ask_data(data->relay.client, &onward, CONSOLE_DATA_TIMEOUT_US, node_answered,
                          question);

@@ -109,6 +109,7 @@ static void answer_ranges(struct console_call *call) {
     struct buf text = {0};
     console_key(parameters, "search", &text);
     search.text = slice_from_buf(&text);
+    search.range_id = console_number(parameters, "id", (struct console_bounds){1, UINT64_MAX, 0});
     search.node_id = node_of(call);
     search.order = (enum placement_range_order)console_choice(parameters, "sort", orders);
     search.descending = console_choice(parameters, "order", directions) == 1;
@@ -287,7 +288,7 @@ const struct console_view console_views[] = {
     {CONSOLE_API "nodes", answer_nodes, {PAGED, "node"}},
     {CONSOLE_API "node-history", answer_node_history, {TIMED, "node"}},
     {CONSOLE_API "routers", answer_routers, {PAGED}},
-    {CONSOLE_API "ranges", answer_ranges, {PAGED, "search", "node", "sort", "order"}},
+    {CONSOLE_API "ranges", answer_ranges, {PAGED, "search", "id", "node", "sort", "order"}},
     {CONSOLE_API "keyspace", answer_keyspace, {NULL}},
     {CONSOLE_API "load", answer_load, {TIMED}},
     {CONSOLE_API "heat-map", answer_heat_map, {TIMED, "kind", "first", "last", "rows"}},

@@ -84,14 +84,32 @@ static int compare_matches(const void *left, const void *right) {
     return (a->at > b->at) - (a->at < b->at);
 }
 
+/* The piece that has the text as a key. Beyond all pieces if the lister may not know. */
+static uint32_t holder_of(const struct placement_driver *driver,
+                          const struct placement_range_search *search) {
+    if (search->text.len == 0 || !access_bounds_may_find(search->lister, search->text))
+        return UINT32_MAX;
+    return placement_spans_at(&driver->view.spans, search->text);
+}
+
+/* The range that has absorbed this one. 0: no event that this member remembers says so. */
+static uint64_t merged_into(const struct placement_events *events, uint64_t range_id) {
+    for (uint64_t i = 0; range_id && i < events->count && i < PLACEMENT_EVENTS_MAX; i++) {
+        const struct placement_event *event = &events->ring[i];
+        if (event->other_range_id == range_id && strcmp(event->kind, "merge") == 0)
+            return event->range_id;
+    }
+    return 0;
+}
+
 /* Returns how many there are; `ret_matches` has room for all pieces. */
 static uint32_t find(struct placement_driver *driver, const struct placement_survey *survey,
                      const struct placement_range_search *search, struct match *ret_matches) {
-    uint32_t holder = placement_spans_at(&driver->view.spans, search->text), count = 0;
-    if (!access_bounds_may_find(search->lister, search->text)) holder = UINT32_MAX;
+    uint32_t holder = holder_of(driver, search), count = 0;
     uint64_t id = id_in(search->text);
     for (uint32_t at = 0; at < driver->view.spans.count; at++) {
         const struct placement_descriptor *descriptor = descriptor_at(driver, at);
+        if (search->range_id && descriptor->range_id != search->range_id) continue;
         if (search->node_id && !placement_descriptor_on_node(descriptor, search->node_id)) continue;
         if (search->text.len == 0 || at == holder || descriptor->range_id == id ||
             start_contains(search, descriptor))
@@ -109,7 +127,11 @@ void placement_inspect_ranges(struct placement_driver *driver,
     struct placement_page page = search->page;
     cJSON *list = json_add_array(object, "ranges");
     size_t key_bytes = 0;
+    const uint32_t holder = holder_of(driver, search);
     json_add_u64(object, "total", count);
+    json_add_u64(object, "holder",
+                 holder < driver->view.spans.count ? descriptor_at(driver, holder)->range_id : 0);
+    json_add_u64(object, "merged_into", merged_into(&driver->events, search->range_id));
     for (uint64_t i = page.offset; i < count && i - page.offset < page.limit; i++) {
         const struct placement_descriptor *descriptor = descriptor_at(driver, matches[i].at);
         placement_add_range(driver, search->lister, &survey, descriptor, list);
@@ -271,6 +293,11 @@ void placement_inspect_node_names(const struct placement_driver *driver, cJSON *
     }
 }
 
+void placement_inspect_node_word(const struct placement_driver *driver, uint64_t node_id,
+                                 struct buf *text) {
+    buf_printf(text, "%s", placement_state_word(&driver->state, node_id).text);
+}
+
 /* ---- events ---- */
 
 static void add_text(cJSON *item, const struct placement_event *event, bool with_keys) {
@@ -302,6 +329,7 @@ void placement_inspect_events(const struct placement_driver *driver,
         json_add_bool(item, "warning", event->warning);
         json_add_u64(item, "node", event->node_id);
         json_add_u64(item, "range", event->range_id);
+        json_add_u64(item, "other_range", event->other_range_id);
         json_add_u64(item, "from_node", event->from_node);
         json_add_u64(item, "to_node", event->to_node);
         add_text(item, event, access_bounds_shows_all(lister));

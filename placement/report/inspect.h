@@ -22,6 +22,10 @@ void placement_inspect_events(const struct placement_driver *driver,
 /* Any member. Adds {id, name} to `list` for each node that has been given a name. */
 void placement_inspect_node_names(const struct placement_driver *driver, cJSON *list);
 
+/* Any member. The node's name, or its id if it has none. */
+void placement_inspect_node_word(const struct placement_driver *driver, uint64_t node_id,
+                                 struct buf *text);
+
 static inline bool placement_page_has(struct placement_page page, uint64_t position) {
     return position >= page.offset && position - page.offset < page.limit;
 }
@@ -42,7 +46,8 @@ struct placement_range_search {
     /* Ranges that have this key, that have it within the first 128 bytes of their start key, or
      * whose id it is in decimal. Empty: all. */
     struct slice text;
-    uint64_t node_id; /* that has a replica; 0: any */
+    uint64_t range_id; /* only this one; 0: any */
+    uint64_t node_id;  /* that has a replica; 0: any */
     enum placement_range_order order;
     bool descending;
     const struct access_lister *lister; /* the text is sought only in what it sees */

@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/tuple.h"
 #include "placement/driver.h"
 #include "placement/service/node_names.h"
 #include "placement/service/service.h"
@@ -51,10 +52,18 @@ void placement_event_lead_moved(struct placement_driver *driver, struct slice re
 
 /* ---- words ---- */
 
-static void say_key(const struct buf *key, struct buf *text) {
+/* `quote` stands around a key that is not a tuple. */
+static void say_key(const struct buf *key, const char *quote, struct buf *text) {
     const bool cut = key->len > KEY_BYTES_SHOWN;
-    json_append_escaped(text, slice_make(key->data, cut ? KEY_BYTES_SHOWN : key->len));
-    if (cut) buf_printf(text, "...");
+    const struct slice shown = slice_make(key->data, cut ? KEY_BYTES_SHOWN : key->len);
+    if (tuple_is_likely(shown)) {
+        tuple_format(text, shown);
+        if (cut) buf_printf(text, "...");
+        return;
+    }
+    buf_printf(text, "%s", quote);
+    json_append_escaped(text, shown);
+    buf_printf(text, "%s%s", cut ? "..." : "", quote);
 }
 
 /* Notes in the event where the keys stand in `text`. */
@@ -62,11 +71,11 @@ static void say_range(const struct placement_descriptor *range, struct placement
                       struct buf *text) {
     buf_printf(text, "range %" PRIu64, range->range_id);
     event->keys_at = text->len;
-    buf_printf(text, " [\"");
-    say_key(&range->start, text);
-    buf_printf(text, "\", \"");
-    say_key(&range->end, text);
-    buf_printf(text, "\")");
+    buf_printf(text, " [");
+    say_key(&range->start, "\"", text);
+    buf_printf(text, ", ");
+    say_key(&range->end, "\"", text);
+    buf_printf(text, ")");
     event->keys_len = text->len - event->keys_at;
 }
 
@@ -191,19 +200,21 @@ void placement_event_operator(struct placement_driver *driver,
 
 static void tell_split(struct placement_driver *driver, uint64_t range_id,
                        const struct placement_descriptor *right) {
-    struct placement_event event = {.kind = "split", .range_id = range_id};
+    struct placement_event event = {
+        .kind = "split", .range_id = range_id, .other_range_id = right->range_id};
     buf_printf(&event.text, "range %" PRIu64 " was split off range %" PRIu64, right->range_id,
                range_id);
     event.keys_at = event.text.len;
     buf_printf(&event.text, " at ");
-    say_key(&right->start, &event.text);
+    say_key(&right->start, "", &event.text);
     event.keys_len = event.text.len - event.keys_at;
     (void)add(driver, event); /* its text is complete */
 }
 
 static void tell_merge(struct placement_driver *driver, const struct placement_descriptor *right,
                        uint64_t range_id) {
-    struct placement_event event = {.kind = "merge", .range_id = range_id};
+    struct placement_event event = {
+        .kind = "merge", .range_id = range_id, .other_range_id = right->range_id};
     say_range(right, &event, &event.text);
     buf_printf(add(driver, event), " was merged into range %" PRIu64, range_id);
 }

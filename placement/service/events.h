@@ -14,6 +14,7 @@ struct placement_event {
     const char *kind; /* static; docs/console.md has the list */
     bool warning;
     uint64_t node_id, range_id; /* 0: of none in particular */
+    uint64_t other_range_id;    /* that was split off `range_id`, or merged into it */
     struct buf text;            /* a sentence */
     size_t keys_at, keys_len;   /* the part of it that names keys, which not every viewer may see */
     /* Of an operator. Its end repeats what its beginning said, since the range has changed by then.

@@ -71,7 +71,11 @@ function togglePause() {
 const tool = (path, label, onclick) =>
   h("button.tool", { "aria-label": label, title: label, onclick }, icon(path));
 
+// A view that loads once is never paused: the cluster's health goes on being asked for.
+const isPaused = () => paused && !viewNow().loadsOnce;
+
 function healthBadge() {
+  if (isPaused()) return badge("warn", "Paused");
   if (!cluster) return badge("plain", "Health unknown");
   if (unavailableCount(cluster.availability) > 0) return badge("bad", "Data unavailable");
   return cluster.healthy ? badge("good", "Healthy") : badge("bad", "Not healthy");
@@ -85,7 +89,7 @@ function renderFrame(view) {
       icon(one.icon), one.title)));
   patch(element("state"),
     h("span.faint.updated",
-      shown && `${paused && !view.loadsOnce ? "Paused" : "Updated"} ${format.clock(shown.atMs)}`),
+      shown && !isPaused() && `Updated ${format.clock(shown.atMs)}`),
     h("a.badges", { href: linkTo("overview") },
       healthBadge(), cluster?.insecure && badge("warn", "INSECURE")),
     h("div.tools",
@@ -98,6 +102,10 @@ function renderFrame(view) {
     h("dt", "Answered by"), h("dd", `member ${cluster.member}, version ${cluster.version}`));
 }
 
+const pauseNotice = () => h("p.notice.warn.paused",
+  h("span", h("strong", "Paused"), ` since ${format.clock(shown.atMs)}. Nothing here is updated.`),
+  h("button.button", { onclick: togglePause }, "Resume"));
+
 function render() {
   const view = viewNow();
   const has = shown?.view === view;
@@ -105,11 +113,12 @@ function render() {
   patch(element("notice"), failure && h("p.notice",
     h("strong", has ? `Stale: this is as of ${format.clock(shown.atMs)}. `
       : failure.denied ? "You may not see this. " : "No data. "),
-    prose(format.sentence(failure.message))));
+    prose(format.sentence(failure.message))), has && isPaused() && pauseNotice());
+  const frozenAtMs = has && (failure || isPaused()) ? shown.atMs : null;
   element("view").classList.toggle("stale", has && failure !== null);
   element("view").dataset.view = has ? view.path : "";
   patch(element("view"), has
-    ? view.render(shown.data, { parameters: shown.parameters, redraw: render })
+    ? view.render(shown.data, { parameters: shown.parameters, redraw: render, frozenAtMs })
     : !failure && empty("Loading…"));
 }
 

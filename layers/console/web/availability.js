@@ -2,7 +2,7 @@
 
 import { h } from "./dom.js";
 import * as format from "./format.js";
-import { nodeWord } from "./names.js";
+import { nodeShort, nodeWord } from "./names.js";
 import { linkTo } from "./route.js";
 import { badge, card, key, nodeColour, rangeLink, table } from "./widgets.js";
 
@@ -19,11 +19,6 @@ const STATES = {
   "under-replicated": ["warn", "still serves"],
 };
 
-const NAMES_LENGTH_MAX = 30; // Longer ones would crowd out the other columns, so ids stand in.
-
-/** @param {number[]} nodes */
-const doNamesFit = (nodes) => nodes.map(nodeWord).join().length <= NAMES_LENGTH_MAX;
-
 /** @param {Range} range */
 export const replicas = ({ nodes, roles, live }) => h("span.replicas", nodes.map((id, i) => {
   const dead = !live[i];
@@ -34,7 +29,7 @@ export const replicas = ({ nodes, roles, live }) => h("span.replicas", nodes.map
     "aria-label": label,
     class: roles[i] !== "voter" && "changing",
     style: { "border-color": dead ? "var(--bad)" : nodeColour(id) },
-  }, doNamesFit(nodes) ? nodeWord(id) : id);
+  }, nodeWord(id) === String(id) ? id : nodeShort(id));
 }));
 
 /**

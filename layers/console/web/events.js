@@ -17,7 +17,7 @@ const columns = (nowMs) => [
   { title: "What", cell: (e) => h("span.story", format.sentence(readable(e.text))) },
   {
     title: "Concerns",
-    cell: (e) => h("span.concerns", e.range !== 0 && rangeLink(e.range),
+    cell: (e) => h("span.concerns", [e.range, e.other_range].filter(Boolean).map(rangeLink),
       [e.node, e.from_node, e.to_node].filter(Boolean).map(nodeLink)),
   },
 ];

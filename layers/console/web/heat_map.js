@@ -8,7 +8,7 @@ import * as format from "./format.js";
 import { gradient, heatLabel, keyLabels, layOut, paint, rateOf } from "./heat_plot.js";
 import { placeOfRow, rangeBars, rangeLines } from "./heat_ranges.js";
 import { linkTo, linkWith } from "./route.js";
-import { readable } from "./text.js";
+import { typedKey } from "./tuples.js";
 import { badge, card, choices, empty, meter, nodeLink, periods, rangeLink } from "./widgets.js";
 
 const DRAG_MIN = 0.015;
@@ -173,7 +173,7 @@ const whereabouts = ({ range, ranges, leader_node: leader, isolated }) => range 
 
 const hottest = (map) => h("ol.hottest", map.hottest.map(({ key, operations, ...place }) =>
   h("li",
-    h("a", { href: linkTo("ranges", { search: readable(key) }), title: "Find its range" },
+    h("a", { href: linkTo("ranges", { search: typedKey(key) }), title: "Find its range" },
       h("code.key", heatLabel(key) || "first key")),
     h("span", format.percent(operations / map.operations)),
     meter(operations / map.hottest[0].operations),

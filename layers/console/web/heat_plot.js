@@ -78,6 +78,6 @@ export function keyLabels(map, { middleOf }) {
     const first = heatLabel(map.rows[row].first);
     const tone = hot && (row === map.hottest[0].row ? "hottest" : "hot");
     return h("code", { class: tone, title: first, style: { top: percentOf(middleOf(row)) } },
-      first || "first key");
+      h("bdi", { dir: "ltr" }, first || "first key"));
   }));
 }

@@ -3,8 +3,8 @@
 
 import { h, percentOf } from "./dom.js";
 import * as format from "./format.js";
-import { nodeLabel, nodeWord } from "./names.js";
-import { linkTo } from "./route.js";
+import { nodeShort, nodeWord } from "./names.js";
+import { linkToRange } from "./route.js";
 import { nodeColour } from "./widgets.js";
 
 const LINES_MAX = 48; // More would hide the load, so then only the hot keys' ranges get lines.
@@ -76,8 +76,8 @@ function label(run, place) {
   const attributes = { title: describe(run), style: { top: percentOf(place) } };
   if (!run.range) return h("span", attributes, `${format.count(run.ranges)}+ ranges`);
   // The list of the hottest keys has these links too, so the keyboard passes them by.
-  return h("a", { ...attributes, href: linkTo("ranges", { search: run.range }), tabindex: -1 },
-    h("span", `#${run.range} `), h("strong", run.leader ? nodeLabel(run.leader) : "no leader"));
+  return h("a", { ...attributes, href: linkToRange(run.range), tabindex: -1 },
+    h("span", `#${run.range} `), h("strong", run.leader ? nodeShort(run.leader) : "no leader"));
 }
 
 /**

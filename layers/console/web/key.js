@@ -8,7 +8,7 @@ import {
 import { h } from "./dom.js";
 import { linkTo } from "./route.js";
 import { readable } from "./text.js";
-import { tupleText } from "./tuples.js";
+import { tupleText, typedKey } from "./tuples.js";
 import { badge, card, empty, PAGE, table } from "./widgets.js";
 
 /**
@@ -47,7 +47,7 @@ function owner(key) {
 /** The keys beside it: those up to its last slash. @param {string} key */
 function neighbours(key) {
   const prefix = tupleText(key) ? "" : key.slice(0, key.lastIndexOf("/") + 1);
-  return prefix && h("a", { href: linkTo("keys", { prefix }) }, readable(prefix));
+  return prefix && h("a", { href: linkTo("keys", { prefix: typedKey(prefix) }) }, readable(prefix));
 }
 
 /** @param {Key} answer */

@@ -5,7 +5,7 @@ import data from "./data.js";
 import { cursorPager, form, keyText, time, trail, value } from "./data_widgets.js";
 import { h } from "./dom.js";
 import { linkTo } from "./route.js";
-import { tupleKey } from "./tuples.js";
+import { isMeantAsTuple, TUPLE_ADVICE, tupleKey } from "./tuples.js";
 import { card, empty, PAGE, table } from "./widgets.js";
 
 /**
@@ -39,21 +39,24 @@ export default {
   loadsOnce: true,
   /** @param {import("./data_widgets.js").Address} address */
   load: ({ prefix = "", cursor }) => {
-    const packed = tupleKey(prefix);
+    const packed = isMeantAsTuple(prefix) ? tupleKey(prefix) : undefined;
+    if (packed === null) return { rows: [], cursor: null, isMistyped: true };
     return get("keys", { prefix: packed ?? prefix, tuple: packed && "true", cursor, limit: PAGE });
   },
   /**
-   * @param {{rows: Row[], cursor: string | null}} page
+   * @param {{rows: Row[], cursor: string | null, isMistyped?: boolean}} page
    * @param {import("./data_widgets.js").Context} context
    */
-  render: ({ rows, cursor }, { parameters }) => [
+  render: ({ rows, cursor, isMistyped }, { parameters }) => [
     trail({}, "Keys"),
     card("Keys by prefix", null,
       form("keys",
         [{ name: "prefix", label: "Prefix", value: parameters.prefix, hint: "All keys" }], "List"),
       rows.length > 0 && table("Keys", COLUMNS, withJournals(rows)),
-      rows.length === 0 && (cursor ? empty("No keys so far", "More may follow on the next page.")
-        : empty(parameters.cursor ? "No further keys" : "No key has this prefix")),
+      isMistyped && empty("Not a tuple", TUPLE_ADVICE),
+      !isMistyped && rows.length === 0 &&
+        (cursor ? empty("No keys so far", "More may follow on the next page.")
+          : empty(parameters.cursor ? "No further keys" : "No key has this prefix")),
       cursorPager("cursor", cursor)),
     h("p.footnote", "\\xHH stands for a byte that is not printable. Keys that are tuples are ",
       "shown in parentheses. Each page is read anew."),

@@ -3,9 +3,11 @@
 import { get } from "./api.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
-import { nodeLabel } from "./names.js";
+import { nodeShort, nodeTitle } from "./names.js";
 import { linkTo } from "./route.js";
-import { badge, card, empty, meter, nodeColour, nodeLink, PAGE, pager, table } from "./widgets.js";
+import {
+  badge, card, empty, fullNodeLink, meter, nodeColour, PAGE, pager, table,
+} from "./widgets.js";
 
 const DISK_SHARE_HIGH = 0.85;
 
@@ -25,9 +27,9 @@ function state(node) {
 }
 
 const identity = (node) => [
-  h("strong", nodeLink(node.id)),
-  h("small", node.name !== node.address && `id ${node.id} · `, node.address),
-  h("small", [`version ${node.version}`, node.labels].filter(Boolean).join(" · ")),
+  h("strong", fullNodeLink(node.id)),
+  h("small.wraps", node.name !== node.address && `id ${node.id} · `, node.address),
+  h("small.wraps", [`version ${node.version}`, node.labels].filter(Boolean).join(" · ")),
 ];
 
 function disk({ disk_bytes: total, disk_free_bytes: free }) {
@@ -59,7 +61,7 @@ function comparison(title, nodes, valueOf, show) {
   const most = Math.max(...nodes.map((node) => valueOf(node) ?? 0));
   return card(title, null, h("div.bars", nodes.map((node) =>
     h("div", { style: { "--accent": nodeColour(node.id) } },
-      h("span.whole", { title: nodeLabel(node.id) }, nodeLabel(node.id)),
+      h("span.whole", { title: nodeTitle(node.id) }, nodeShort(node.id)),
       meter(valueOf(node) / most), h("span", show(valueOf(node)))))));
 }
 
@@ -72,7 +74,8 @@ export default {
     if (total === 0) return empty("No node has registered", "Start one with `flotilla node`.");
     return [
       card(format.counted(total, "node"),
-        "Rates are of the last second. Open a node for its history",
+        "Rates are of the last second. Data counts all of a node's replicas. " +
+          "Open a node for its history",
         nodeTable(nodes), pager(nodes.length, total)),
       h("div.thirds",
         comparison("Leaders", nodes, (n) => n.leaders, format.count),

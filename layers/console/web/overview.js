@@ -12,6 +12,7 @@ import { badge, card, icon, periods, prose, table } from "./widgets.js";
 
 const ICONS = {
   good: "M5 12.5l4.5 4.5L19 7.5",
+  plain: "M9 6v12M15 6v12",
   bad: "M12 6v7.5M12 17.5v.5",
   warn: "M6 11h12v9H6zM9 11V7a3 3 0 0 1 5.8-1",
 };
@@ -33,13 +34,17 @@ function finding({ node, what, advice, since_ms_ago: sinceMs, since_at_least: at
     h("p", prose(format.sentence(advice))));
 }
 
-function health({ healthy, findings, problems, notes = [] }) {
+// `frozenAtMs`: the page is no longer updated, and shows this moment.
+function health({ healthy, findings, problems, notes = [] }, frozenAtMs) {
+  const title = (state) => (frozenAtMs ? `The cluster was ${state} at ${format.clock(frozenAtMs)}`
+    : `The cluster is ${state}`);
   if (healthy) {
-    return verdict("good", "The cluster is healthy",
-      h("p", "Every node is up and serves. Every range has a leader and all its replicas."),
+    return verdict(frozenAtMs ? "plain" : "good", title("healthy"),
+      !frozenAtMs &&
+        h("p", "Every node is up and serves. Every range has a leader and all its replicas."),
       notes.length > 0 && h("ul.findings", notes.map(finding)));
   }
-  return verdict("bad", "The cluster is not healthy", h("ul.findings", findings.map(finding),
+  return verdict("bad", title("not healthy"), h("ul.findings", findings.map(finding),
     problems.map(({ range, text }) =>
       h("li", h("p", range ? `Range ${range}: ` : "", prose(text)))),
     notes.map(finding)));
@@ -101,7 +106,7 @@ function tiles(cluster) {
       ...(alive < nodes ? [`${nodes - alive} not heard`, "bad"] : ["alive"])),
     tile(linkTo("ranges"), "Ranges", format.count(cluster.range_count), ...rangesNote(cluster)),
     tile(linkTo("ranges", { sort: "size", order: "descending" }), "Data",
-      format.bytes(cluster.data_bytes), "before compression"),
+      format.bytes(cluster.data_bytes), "all replicas, before compression"),
     tile(linkTo("heat-map"), "Writes", format.rate(load?.writes_per_s), ...loadNote),
     tile(linkTo("heat-map", { kind: "reads" }), "Reads", format.rate(load?.reads_per_s),
       ...loadNote),
@@ -143,7 +148,7 @@ function holds({ holds: all, backup_age_ms: ageMs }) {
   const note = ageMs === null
     ? "No restorable moment" : `Newest restorable moment: ${duration(ageMs)} ago`;
   return card("Backups and feeds", note, table("Backups and feeds", [
-    { title: "Name", cell: (o) => h("code", readable(o.name)) },
+    { title: "Name", cell: (o) => h("code.wraps", readable(o.name)) },
     { title: "Kind", cell: (o) => KINDS[o.kind] },
     { title: "Behind by", cell: (o) => duration(o.lag_ms) },
     { title: "History hold", cell: (o) => badge(HOLD_TONES[o.state], format.sentence(o.state)) },
@@ -161,9 +166,9 @@ export default {
       ? await Promise.all([get("load", { seconds }), get("contention", { limit: 1 })]) : [];
     return { cluster, load, contention };
   },
-  render: ({ cluster, load, contention }) => [
+  render: ({ cluster, load, contention }, { frozenAtMs }) => [
     unavailableData(cluster.availability),
-    h("div.verdicts", health(cluster), inTheWay(contention),
+    h("div.verdicts", health(cluster, frozenAtMs), inTheWay(contention),
       cluster.insecure && insecure()),
     load && [tiles(cluster), survives(cluster), charts(load)],
     cluster.holds?.length > 0 && holds(cluster),

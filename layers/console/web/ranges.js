@@ -6,10 +6,10 @@ import { legend } from "./chart.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
 import { nodeLabel, nodeWord } from "./names.js";
-import { linkWith } from "./route.js";
-import { keyLabel, tupleKey } from "./tuples.js";
+import { linkTo, linkToRange, linkWith } from "./route.js";
+import { isMeantAsTuple, keyLabel, TUPLE_ADVICE, tupleKey } from "./tuples.js";
 import {
-  badge, card, empty, key, nodeColour, nodeLink, PAGE, pager, sorting, table,
+  badge, card, empty, key, nodeColour, nodeLink, PAGE, pager, rangeLink, sorting, table,
 } from "./widgets.js";
 
 const TYPING_MS = 200;
@@ -27,8 +27,10 @@ function describe(segment) {
 }
 
 // The table has all that the map has, so the keyboard passes the map by.
-const block = (segment, totalBytes) => h("a", {
-  href: linkWith({ search: segment.first_range, offset: null }),
+// `before`: how many ranges precede the segment.
+const block = (segment, before, totalBytes) => h("a", {
+  href: segment.ranges === 1 ? linkToRange(segment.first_range)
+    : linkTo("ranges", { sort: "key", offset: before }),
   title: describe(segment),
   tabindex: -1,
   class: segment.ranges_without_leader > 0 && "unled",
@@ -43,10 +45,13 @@ function keyspace({ segments }) {
   const leaders = [...new Set(segments.map((s) => s.leader_node))].sort((a, b) => a - b);
   const names = leaders.slice(0, LEADERS_NAMED_MAX)
     .map((id) => ({ label: id ? nodeLabel(id) : "no leader", colour: nodeColour(id) }));
-  const widths = totalBytes > 0 ? `Width is size, ${format.bytes(totalBytes)} in all`
+  const widths = totalBytes > 0
+    ? `Width is size: ${format.bytes(totalBytes)} in all, counting one replica of each range`
     : "No range has reported any data yet, so all are equally wide";
+  const before = (i) => segments.slice(0, i).reduce((sum, segment) => sum + segment.ranges, 0);
   return card("Key space", legend(names),
-    h("div.keyspace", { "aria-hidden": "true" }, segments.map((s) => block(s, totalBytes))),
+    h("div.keyspace", { "aria-hidden": "true" },
+      segments.map((segment, i) => block(segment, before(i), totalBytes))),
     h("div.keyspace-axis", h("span", "first key"), h("span", `${widths}. Colour is the leader.`),
       h("span", "last key")));
 }
@@ -64,8 +69,18 @@ function condition(range) {
 
 const figure = (title, sort, cell) => ({ title, sort, cell, numeric: true });
 
-const COLUMNS = [
-  { title: "Range", sort: "id", cell: (r) => h("strong", r.id) },
+// A text can find ranges in three ways, so each row says which it was.
+function whyFound({ id }, holder, text) {
+  if (id === holder) return "holds this key";
+  return String(id) === text ? "has this id" : "in its first key";
+}
+
+const columns = (holder, text) => [
+  {
+    title: "Range",
+    sort: "id",
+    cell: (r) => [h("strong", r.id), text && h("small", whyFound(r, holder, text))],
+  },
   { title: "From key", sort: "key", cell: (r) => key(r.start, "first key") },
   { title: "Up to", cell: (r) => key(r.end, "last key") },
   {
@@ -89,14 +104,47 @@ function search({ target }) {
   }, TYPING_MS);
 }
 
-const searched = ({ search: typed }) => typed && { search: tupleKey(typed) ?? typed };
+// What the address asks for: {id}, or {search, node}, or else a {mistake} and its advice.
+function question({ search: typed = "", node }) {
+  const text = typed.trim();
+  const id = text.match(/^(?:#|range )\s*([1-9]\d{0,18})$/i)?.[1];
+  if (id) return { id };
+  if (isMeantAsTuple(text)) {
+    const packed = tupleKey(text);
+    return packed ? { search: packed, node } : { mistake: ["Not a tuple", TUPLE_ADVICE] };
+  }
+  if (/\\(?!x[\da-fA-F]{2})/.test(text)) {
+    return { mistake: ["Not a key", "A backslash must begin `\\xHH`. Its own code is `\\x5c`."] };
+  }
+  return { search: text, node };
+}
+
+function load(parameters) {
+  const { mistake, ...asked } = question(parameters);
+  return Promise.all([get("keyspace"), mistake ? { ranges: [], total: 0 }
+    : get("ranges", { ...asked, ...sorting(parameters), offset: parameters.offset, limit: PAGE })]);
+}
+
+function nothingFound({ mistake, id, search: text, node }, mergedInto) {
+  if (mistake) return empty(...mistake);
+  if (mergedInto) {
+    return h("div.empty", h("strong", `Range ${id} no longer exists`),
+      h("p", "It was merged into ", rangeLink(mergedInto), "."));
+  }
+  if (id) {
+    return empty(`There is no range ${id}`, "If there was one, it has been merged into another,",
+      "and placement's leader does not remember which. Search for one of its keys.");
+  }
+  return text || node ? empty("No range matches")
+    : empty("No ranges", "A cluster has none until enough nodes have registered.");
+}
 
 const filters = (parameters) => [
   h("input", {
     type: "search", value: parameters.search ?? "", oninput: search, spellcheck: "false",
-    placeholder: "A key, a part of one, or an id", "aria-label": "Search ranges",
+    placeholder: "A key, a part of one, or #id", "aria-label": "Search ranges",
   }),
-  parameters.node && h("a.button", { href: linkWith({ node: null, offset: null }) },
+  question(parameters).node && h("a.button", { href: linkWith({ node: null, offset: null }) },
     `On node ${nodeWord(parameters.node)} ✕`),
 ];
 
@@ -104,16 +152,15 @@ export default {
   path: "ranges",
   title: "Ranges",
   icon: "M3 7h18v10H3zM9 7v10M14 7v10",
-  load: (parameters) => Promise.all([get("keyspace"),
-    get("ranges",
-      { ...parameters, ...searched(parameters), ...sorting(parameters), limit: PAGE })]),
-  render: ([map, { ranges, total }], { parameters }) => [
+  load,
+  render: ([map, { ranges, total, holder, merged_into: mergedInto }], { parameters }) => [
     keyspace(map),
     card(format.counted(total, "range"), filters(parameters),
-      total > 0 ? table("Ranges", COLUMNS, ranges)
-        : empty("No ranges", "A cluster has none until enough nodes have registered."),
+      total > 0 ? table("Ranges", columns(holder, question(parameters).search), ranges)
+        : nothingFound(question(parameters), mergedInto),
       pager(ranges.length, total)),
-    h("p.footnote", "Rates are averages over about a minute. Sizes are estimates, before ",
-      "compression, and include retained versions and request records. ✕ marks a dead replica."),
+    h("p.footnote", "Rates are averages over about a minute. Sizes are estimates for one ",
+      "replica, before compression, and include retained versions and request records. ",
+      "✕ marks a dead replica."),
   ],
 };

@@ -11,6 +11,9 @@ export function linkTo(path, parameters = {}) {
   return `#/${path}${given.length > 0 ? "?" : ""}${new URLSearchParams(given)}`;
 }
 
+// A bare number would also find the range that holds it as a key.
+export const linkToRange = (id) => linkTo("ranges", { search: `#${id}` });
+
 // This view with other parameters; null removes one.
 export function linkWith(changes) {
   const { path, parameters } = current();

@@ -16,7 +16,7 @@ import { badge, card, empty, PAGE, pager, table } from "./widgets.js";
 
 /** @param {Router} router */
 const identity = ({ host, address, version }) =>
-  [h("strong", address), h("small", `${readable(host)} · version ${version}`)];
+  [h("strong.wraps", address), h("small.wraps", `${readable(host)} · version ${version}`)];
 
 /** @param {Router} router */
 function state({ activity, seen_ms_ago: agoMs }) {

@@ -43,7 +43,7 @@ const OUTCOMES = {
 
 function client({ client_name: name, user, address }) {
   const [first, ...others] = [name, user && `user ${user}`, address].filter(Boolean).map(readable);
-  return [h("strong", first ?? "An unknown client"), h("small", others.join(" · "))];
+  return [h("strong.wraps", first ?? "An unknown client"), h("small.wraps", others.join(" · "))];
 }
 
 const wholeCall = ({ method, kind }) => [
@@ -53,7 +53,7 @@ const wholeCall = ({ method, kind }) => [
 ];
 
 function place({ node, range, call }) {
-  if (call?.router) return ["router", h("small", readable(call.router))];
+  if (call?.router) return ["router", h("small.wraps", readable(call.router))];
   return [nodeLink(node), !call && h("small", rangeLink(range))];
 }
 

@@ -7,7 +7,10 @@ const NULL = 0x00, BYTES = 0x01, TEXT = 0x02, NESTED = 0x05;
 const LONG_NEGATIVE = 0x0b, ZERO = 0x14, LONG_POSITIVE = 0x1d;
 const FLOAT = 0x20, DOUBLE = 0x21, FALSE = 0x26, TRUE = 0x27, UUID = 0x30;
 const DEPTH_MAX = 100;
-const TYPED_ELEMENT = /^\s*(?:"([^"]*)"|(-?\d{1,600}))\s*(?:,|$)/;
+const TYPED_STRING = /^(b?)("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')/s;
+const TYPED_REAL = /^(-?inf|nan|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)(f?)$/;
+/** What a letter behind a backslash stands for. @type {Record<string, string>} */
+const LETTERS = { '"': '"', "'": "'", "\\": "\\", "/": "/", n: "\n", r: "\r", t: "\t" };
 // A text without its end, and perhaps without that of its last character.
 const CUT_TEXT = /^\\x02[^\\]+(?:\\x[c-f][\da-f](?:\\x[89ab][\da-f]){0,2})?$/;
 
@@ -87,7 +90,8 @@ class Reader {
     const ieee = first & 0x80 ? [first ^ 0x80, ...rest] : inverted([first, ...rest]);
     const view = new DataView(new Uint8Array(ieee).buffer);
     const number = size === 4 ? view.getFloat32(0) : view.getFloat64(0);
-    return Object.is(number, -0) ? "-0.0" : String(number).replace(/^-?\d+$/, "$&.0");
+    const text = Object.is(number, -0) ? "-0.0" : String(number).replace(/^-?\d+$/, "$&.0");
+    return text.replace("Infinity", "inf").replace("NaN", "nan") + (size === 4 ? "f" : "");
   }
 
   /** @param {number} depth @returns {string} */
@@ -169,23 +173,116 @@ function packInteger(number) {
   return [...(size <= 8 ? [ZERO - size] : [LONG_NEGATIVE, size ^ 0xff]), ...inverted(digits)];
 }
 
-/** @param {string} text */
-const packText = (text) =>
-  [TEXT, ...bytesOf(text).flatMap((byte) => (byte === 0 ? [0, 0xff] : [byte])), 0];
+/** @param {number} number @param {4 | 8} size */
+function packFloat(number, size) {
+  const view = new DataView(new ArrayBuffer(size));
+  if (size === 4) view.setFloat32(0, number);
+  else view.setFloat64(0, number);
+  const [first, ...rest] = new Uint8Array(view.buffer);
+  return [size === 4 ? FLOAT : DOUBLE,
+    ...(first & 0x80 ? inverted([first, ...rest]) : [first ^ 0x80, ...rest])];
+}
+
+/** An element without quotes or brackets. @param {string} word @param {number} depth */
+function packWord(word, depth) {
+  if (/^(?:null|None)$/.test(word)) return depth > 0 ? [NULL, 0xff] : [NULL];
+  if (/^[Tt]rue$/.test(word)) return [TRUE];
+  if (/^[Ff]alse$/.test(word)) return [FALSE];
+  if (/^-?(?:0|[1-9]\d{0,599})$/.test(word)) return packInteger(BigInt(word));
+  if (/^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i.test(word)) {
+    return [UUID, ...bytesOf(word.replace(/-?(..)/g, "\\x$1"))];
+  }
+  const [, real, single] = word.match(TYPED_REAL) ?? [];
+  if (!real || /^-?\d+$/.test(word)) throw new NotATuple();
+  return packFloat(Number(real.replace("inf", "Infinity")), single ? 4 : 8);
+}
+
+/** The bytes of a typed string. @param {string} quoted with its quotes */
+const unquoted = (quoted) => bytesOf(quoted.slice(1, -1).replace(/\\(x[\da-fA-F]{2}|.)/gs,
+  (all, escape) => {
+    if (escape.length > 1) return all;
+    if (!(escape in LETTERS)) throw new NotATuple();
+    return escaped([LETTERS[escape].charCodeAt(0)]);
+  }));
+
+// Reads what `keyLabel` and the command line print (program/tuple_parse.h), and Python's forms.
+class Parser {
+  /** @param {string} text */
+  constructor(text) {
+    this.rest = text;
+    this.isCut = false; // Three dots have left a string open, so nothing may follow it.
+  }
+
+  /** @param {RegExp} pattern which begins with ^ */
+  take(pattern) {
+    const match = this.rest.match(pattern);
+    if (match) this.rest = this.rest.slice(match[0].length).trimStart();
+    return match;
+  }
+
+  /** Up to the end of an open bracket. @param {string} opening @param {number} depth */
+  elements(opening, depth) {
+    const closing = opening === "(" ? /^\)/ : /^]/;
+    const packed = [];
+    if (depth > DEPTH_MAX) throw new NotATuple();
+    for (let mayFollow = true; !this.take(closing); mayFollow = Boolean(this.take(/^,/))) {
+      if (!mayFollow || this.isCut) throw new NotATuple();
+      packed.push(this.element(depth));
+    }
+    return packed.flat();
+  }
+
+  /** @param {number} depth @returns {number[]} */
+  element(depth) {
+    const opening = this.take(/^[([]/);
+    if (opening) return [NESTED, ...this.elements(opening[0], depth + 1), 0];
+    const string = this.take(TYPED_STRING);
+    if (!string) return packWord(this.take(/^[^\s,)\]]+/)?.[0] ?? "", depth);
+    this.isCut = depth === 0 && Boolean(this.take(/^\.\.\./));
+    const body = unquoted(string[2]).flatMap((byte) => (byte === 0 ? [0, 0xff] : [byte]));
+    return [string[1] ? BYTES : TEXT, ...body, ...(this.isCut ? [] : [0])];
+  }
+
+  key() {
+    const opening = this.take(/^[([]/);
+    if (!opening) throw new NotATuple();
+    const bytes = this.elements(opening[0], 0);
+    const tail = !this.isCut && this.take(/^\+\s*(?=b["'])/) && this.take(TYPED_STRING);
+    if (this.rest || bytes.length === 0) throw new NotATuple();
+    return tail ? [...bytes, ...unquoted(tail[2])] : bytes;
+  }
+}
 
 /**
- * The key of a typed tuple of texts and integers, as the API takes it. Null if it is no such tuple.
+ * The key of a typed tuple, as the API takes it. Null if it is no tuple. Spaces may surround it,
+ * and so may the quotes that it had in a shell.
  * @param {string} typed
  */
 export function tupleKey(typed) {
-  let rest = typed.match(/^\((.+)\)$/s)?.[1].trim();
-  if (!rest) return null;
-  const bytes = [];
-  while (rest) {
-    const match = rest.match(TYPED_ELEMENT);
-    if (!match) return null;
-    bytes.push(...(match[2] ? packInteger(BigInt(match[2])) : packText(match[1])));
-    rest = rest.slice(match[0].length);
+  try {
+    return escaped(new Parser(typed.trim().replace(/^(['"`])(.*)\1$/s, "$2").trim()).key());
+  } catch (error) {
+    if (error instanceof NotATuple) return null;
+    throw error;
   }
-  return escaped(bytes);
+}
+
+/**
+ * Such a text is never taken for a plain key, since that would find unrelated keys and ranges.
+ * @param {string} typed
+ */
+export const isMeantAsTuple = (typed) => /^\s*['"`]?\s*(?:\(|\[\s*b?["'])/.test(typed);
+
+export const TUPLE_ADVICE = 'Write it like `("tenant", 7)`. For a plain key that begins with a ' +
+  "bracket, write `\\x28` for ( and `\\x5b` for [.";
+
+/**
+ * What a search field reads as exactly this key.
+ * @param {string} key as the API writes it
+ */
+export function typedKey(key) {
+  const label = keyLabel(key);
+  if (isMeantAsTuple(label) && tupleKey(label) === key) return label;
+  return readable(key).replace(/^[\s'`([#]|^r(?=ange )|\s$/gi,
+    (character) => [...new TextEncoder().encode(character)].map((b) => `\\x${hex([b])}`).join(""));
 }

@@ -2,13 +2,14 @@
 
 import { h, percentOf } from "./dom.js";
 import * as format from "./format.js";
-import { nodeLabel } from "./names.js";
-import { current, linkTo, linkWith } from "./route.js";
+import { nodeLabel, nodeShort, nodeTitle } from "./names.js";
+import { current, linkTo, linkToRange, linkWith } from "./route.js";
 import { readable } from "./text.js";
 import { keyLabel } from "./tuples.js";
 
 export const PAGE = 50;
 const NODE_COLOURS = 8;
+const LINK_LENGTH_MAX = 12;
 const PERIODS = [[120, "2 min"], [1200, "20 min"], [7200, "2 h"], [86400, "24 h"]];
 
 export const icon = (path) =>
@@ -36,12 +37,16 @@ export const nodeColour = (id) =>
 
 export const swatch = (colour) => h("span.swatch", { style: { background: colour } });
 
-export const nodeLink = (id) =>
-  h("a.node", { href: linkTo("node", { node: id }), title: `Node ${id}` },
-    swatch(nodeColour(id)), nodeLabel(id));
+const linkToNode = (selector, id, text) =>
+  h(selector, { href: linkTo("node", { node: id }), title: nodeTitle(id) },
+    swatch(nodeColour(id)), text);
 
-export const rangeLink = (id) =>
-  h("a.whole", { href: linkTo("ranges", { search: id }) }, `range ${id}`);
+export const nodeLink = (id) => linkToNode("a.node", id, nodeShort(id, LINK_LENGTH_MAX));
+
+// With all of the name, on as many lines as it takes.
+export const fullNodeLink = (id) => linkToNode("a.node.wraps", id, nodeLabel(id));
+
+export const rangeLink = (id) => h("a.whole", { href: linkToRange(id) }, `range ${id}`);
 
 export const meter = (share, tone) =>
   h("span.meter", { class: tone, "aria-hidden": "true" },

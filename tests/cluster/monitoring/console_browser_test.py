@@ -4,7 +4,7 @@
 With --screenshots DIRECTORY the load runs for longer, and a picture of each view is written there:
 those of docs/console.md."""
 
-# Takes about 105 s.
+# Takes about 130 s.
 # Only in CI: it keeps a processor busy for long.
 # Loads the machine: a browser takes a processor.
 
@@ -49,6 +49,29 @@ def show(view, query=""):
     browser.wait_text(f"[data-view={view}] {selector}", pattern)
 
 
+def search(text):
+    browser.open("about:blank")
+    browser.open(f"http://127.0.0.1:{port_of(c.placement)}/#/ranges?search={urllib.parse.quote(text)}")
+    browser.wait_text("[data-view=ranges] h2", r"\d+ range")
+
+
+def found():
+    return [int(one) for one in browser.texts("td:first-child strong")]
+
+
+def follow(selector, text):
+    wait_until(f"{selector} has '{text}'", lambda: browser.run("""
+        const link = [...document.querySelectorAll(arguments[0])].find((e) => e.innerText.trim() === arguments[1]);
+        link?.click();
+        return Boolean(link)""", selector, text), 60, poll_s=0.2)
+
+
+def split(*key):
+    """Returns the id of the range that begins at the key."""
+    c.admin("range", "split", *key)
+    return c.admin("ranges", *key)["ranges"][0]["id"]
+
+
 def loaded_columns():
     return [one for one in json.loads(get(c.placement, "/api/v1/load").text)["columns"] if one["writes_per_s"] > 0]
 
@@ -91,6 +114,7 @@ class Console(unittest.TestCase):
                 lines = browser.brightness(browser.box(selector))
                 self.assertGreater(max(lines) - min(lines), 10, "nothing is to be seen of it")
                 self.assertNotRegex(browser.texts("body")[0], r"undefined|NaN|null|\[object")
+                self.assertEqual(browser.cut(".scroll"), [])
                 photograph(view)
                 browser.emulate(*PHONE, "light")
                 self.assertLessEqual(browser.run("return document.documentElement.scrollWidth"), PHONE[0])
@@ -102,6 +126,12 @@ class Console(unittest.TestCase):
     def test_1_the_overview_says_what_the_cluster_survives(self):
         show("overview")
         browser.wait_text(".survival", r"(?s)any one node.*At risk.*host=127.0.0.1 stops")
+
+    def test_1_sizes_say_whether_they_count_replicas(self):
+        show("overview")
+        browser.wait_text(".tile", r"Data\s.*\sall replicas")
+        show("ranges")
+        browser.wait_text(".keyspace-axis", "in all, counting one replica of each range")
 
     def test_2_the_brightest_band_is_beside_the_hot_issuer(self):
         columns = loaded_columns()[-60:]
@@ -161,6 +191,79 @@ class Console(unittest.TestCase):
         browser.wait_text("tbody", "onerror")
         self.assertEqual(browser.texts("main img"), [])
 
+    def test_5_a_link_leads_to_its_range_or_to_what_became_of_it(self):
+        [hot] = c.admin("ranges", "--key", HOT_KEY)["ranges"]
+        for selector, text in ("ol.hottest a", f"range {hot['id']}"), (".heat-ranges a span", f"#{hot['id']}"):
+            show("heat-map")
+            follow(selector, text)
+            browser.wait_text("[data-view=ranges] h2", r"\d+ range")
+            self.assertEqual(found(), [hot["id"]])
+        search(str(hot["id"]))
+        browser.wait_text("tbody", rf"(?s)holds this key.*\n{hot['id']}\s+has this id")
+        left = c.admin("ranges", "--key", "merged")["ranges"][0]["id"]
+        right = split("--key", "merged")
+        c.admin("range", "merge", "--key", "merged")
+        show("events")
+        browser.wait_text("tbody", rf"Range {right} .* was merged into range {left}")
+        follow(".concerns a", f"range {right}")
+        browser.wait_text(".empty", rf"Range {right} no longer exists\s+It was merged into range {left}")
+        follow(".empty a", f"range {left}")
+        wait_until("that range is shown", lambda: found() == [left], 60)
+        search("range 999999")
+        browser.wait_text(".empty", "There is no range 999999")
+
+    def test_5_a_tuple_is_found_however_it_is_typed_or_else_refused(self):
+        tenant = split("--tuple", "--key", '("tenant", 7)')
+        split("--tuple", "--key", '("tenant", 8)')
+        for typed in (' ("tenant", 7) ', "('tenant', 7)", """'("tenant", 7)'""", '["tenant",7]',
+                      '("tenant", 7, null, b"x", 1.5)', r'("tenant", 7) + b"\xff"'):
+            search(typed)
+            self.assertEqual(found(), [tenant], typed)
+        for typed in "(tenant, 7)", '("tenant", 7', '("tenant" 7)', "(“tenant”, 7)", '("tenant", 7) x', "()":
+            search(typed)
+            self.assertEqual(browser.texts(".empty strong"), ["Not a tuple"], typed)
+        search(f" {HOT_KEY}x ")
+        self.assertEqual(found(), [c.admin("ranges", "--key", HOT_KEY + "x")["ranges"][0]["id"]])
+        self.assertEqual(browser.run("return import('./tuples.js').then((m) => arguments[0].map(m.typedKey))",
+                                     ["(a", "#7", "range 7", " a ", r"\x02a\x00"]),
+                         [r"\x28a", r"\x237", r"\x72ange 7", r"\x20a\x20", '("a")'])
+
+    def test_5_a_tuple_is_decoded_in_events(self):
+        split("--tuple", "--key", '("event", 7)')
+        c.admin("range", "merge", "--tuple", "--key", '("event", 7)')
+        show("events")
+        browser.wait_text("tbody", r'(?s)\[\("event", 7\), .* was merged.*split off range \d+ at \("event", 7\)')
+
+    def test_5_long_names_stay_apart_and_no_table_is_cut(self):
+        for node in 1, 2, 3:
+            c.admin("node", "rename", node, f"flotilla-production-europe-west-node-{node}.flotilla.svc.cluster")
+            self.addCleanup(c.admin, "node", "rename", node, f"db{node}")
+        for key in "tenants/" + "acme-corporation-" * 5 + "1", "tenants/" + "acme-corporation-" * 5 + "2":
+            c.admin("range", "split", "--key", key)
+        moved = c.admin("ranges", "--key", key)["ranges"][0]
+        c.admin("operators", "add", "lead", "--range", moved["id"], "--to", moved["leader_node"] % 3 + 1)
+        leader = c.admin("ranges", "--key", HOT_KEY)["ranges"][0]["leader_node"]
+        show("heat-map")
+        for size in PHONE, DESKTOP:
+            browser.emulate(*size, "light")
+            browser.wait_text(".heat-ranges strong", f"node-{leader}")
+            self.assertEqual(browser.cut(".heat-ranges a, ol.hottest small"), [])
+        for view in VIEWS:
+            browser.open(f"http://127.0.0.1:{port_of(c.placement)}/#/{view}{'?node=1' if view == 'node' else ''}")
+            browser.wait_text(f"[data-view={view}]", r"\w")
+            self.assertEqual(browser.cut(".scroll, .bars .whole"), [], view)
+            browser.emulate(*PHONE, "light")
+            self.assertLessEqual(browser.run("return document.documentElement.scrollWidth"), PHONE[0], view)
+            browser.emulate(*DESKTOP, "light")
+        search("")
+        browser.wait_text("tr:first-child .replicas", r"(?s)(node-\d.*){3}")
+        names = ["us-east-database-1", "us-west-database-1", "us-east-database-2", "us-west-database-2",
+                 "storage-server-of-berlin", "storage-server-of-bern", "db"]
+        shorts = browser.run("""return import('./names.js').then((m) => {
+            m.learnNames({ node_names: arguments[0].map((name, id) => ({ id, name })) });
+            return arguments[0].map((_, id) => m.nodeShort(id)); })""", names)
+        self.assertEqual(shorts, ["node 0", "node 1", "node 2", "node 3", "…of-berlin", "…r-of-bern", "db"])
+
     def test_5_a_name_is_never_markup(self):
         node = c.admin("ranges", "--key", HOT_KEY)["ranges"][0]["leader_node"]
         c.admin("node", "rename", node, "<img/src>")
@@ -196,6 +299,21 @@ class Console(unittest.TestCase):
             browser.wait_text("tbody", r"(?s)office/Zürich.*Transaction.*db\d")
             photograph("contention")
 
+    def test_6_a_paused_page_says_so_on_a_phone_too(self):
+        browser.emulate(*PHONE, "light")
+        show("overview")
+        click("Pause updates")
+        try:
+            browser.wait_text("#notice", r"Paused since \d\d:\d\d:\d\d")
+            self.assertRegex(browser.texts(".verdict h2")[0], r"^The cluster was healthy at \d\d:")
+            self.assertNotRegex(browser.texts("body")[0], "is healthy|Healthy")
+            browser.run("scrollTo(0, 600)")
+            self.assertEqual(browser.box("#notice")["y"], 0, "it has scrolled out of sight")
+        finally:
+            click("Resume updates")
+        browser.wait_text(".verdict h2", "The cluster is healthy")
+        self.assertEqual(browser.texts("#notice"), [""])
+
     def test_6_it_is_dark_when_the_system_or_the_reader_says_so(self):
         def is_dark():
             return max(browser.brightness({"x": DESKTOP[0] - 10, "y": 100, "width": 5, "height": 5})) < 60
@@ -229,6 +347,12 @@ class Console(unittest.TestCase):
         show("ranges")
         browser.wait_text("tbody", r"(?s)^(?!.*No majority).*Under-replicated")
         self.assertEqual(set(browser.texts(".replicas .dead")), {f"db{c.node_id(2)}"})
+        c.admin("node", "rename", c.node_id(2), "flotilla-production-europe-west-node")
+        search("issuer/")
+        browser.wait_text(".replicas .dead", "…")
+        self.assertEqual(browser.cut(".scroll"), [])
+        c.admin("node", "rename", c.node_id(2), f"db{c.node_id(2)}")
+        search("")
         c.nodes[1].kill()
         browser.wait_text("tbody tr:first-child", "No majority")
         browser.run("location.hash = '#/overview'")

@@ -51,7 +51,7 @@ def random_element(rng: random.Random, depth: int = 0) -> tuple[Any, str]:
     text = "".join(rng.choices('a,ü\0")', k=rng.randrange(4)))
     choices: list[tuple[Any, str]] = [
         (None, "null"), (True, "true"), (number, str(number)), (data, f'b"{escaped(data)}"'),
-        (name, str(name)), (-2.5, "-2.5"), (tuples.Float32(3), "3.0"),
+        (name, str(name)), (-2.5, "-2.5"), (tuples.Float32(3), "3.0f"),
         (text, '"' + text.replace("\0", r"\x00").replace('"', r"\x22") + '"')]
     return rng.choice(choices + [random_tuple(rng, depth + 1)] if depth < 2 else choices)
 
@@ -90,8 +90,8 @@ class Incidents(unittest.TestCase):
             """, selector, text), 60, 0.1)
         self.clicks += 1
 
-    def look(self, name: str) -> None:
-        """The page is sound, and fits a phone."""
+    def look(self, name: str, *, may_scroll: bool = False) -> None:
+        """The page is sound, and fits a phone. On a desktop its tables need no scrolling."""
         self.assertNotRegex(browser.texts("body")[0], r"undefined|NaN|null|false|\[object")
         self.assertEqual(browser.texts("main img"), [])
         for suffix, size, scheme in ("-phone", PHONE, "dark"), ("", DESKTOP, "light"):
@@ -99,6 +99,8 @@ class Incidents(unittest.TestCase):
             width, height = browser.run("scrollTo(0, 0); const e = document.documentElement;"
                                         "return [e.scrollWidth, e.scrollHeight]")
             self.assertLessEqual(width, size[0])
+            if size == DESKTOP and not may_scroll:
+                self.assertEqual(browser.cut(".scroll"), [])
             if screenshots:
                 browser.emulate(size[0], min(height, 1100), scheme)
                 (screenshots / f"{name}{suffix}.png").write_bytes(browser.screenshot())
@@ -186,7 +188,7 @@ class Incidents(unittest.TestCase):
         self.click("input[name=id]")
         browser.press(MARKUP + ENTER)
         see("account", f"{re.escape(ESCAPED)}.*{amount} ETH")
-        self.look("wide-account")
+        self.look("wide-account", may_scroll=True)  # an amount of 39 digits stays on one line
         self.click("[aria-label=Entries] a")
         see("transfer", rf"{re.escape(ESCAPED)}t.*\+{amount}")
         self.look("wide-transfer")
@@ -195,7 +197,7 @@ class Incidents(unittest.TestCase):
         self.look("keys")
         self.click("a", "stock/wide")
         see("key", rf"onerror.*\+{HUGE:,}")
-        self.look("wide-counter")
+        self.look("wide-counter", may_scroll=True)
 
     def test_2_what_is_missing_is_told_from_what_is_empty(self) -> None:
         for view, parameters, text in (
@@ -246,6 +248,15 @@ class Incidents(unittest.TestCase):
         numbers = [sign * 2**bits for sign in (1, -1) for bits in (0, 8, 63, 64, 200)] + [0]
         self.assertEqual(browser.run(call, "tupleKey", [f'("ü", {n})' for n in numbers] + ["(a)"]),
                          [escaped(tuples.pack(("ü", n))) for n in numbers] + [None])
+        self.assertEqual(browser.run(call, "tupleKey", ["(0, " + text[1:] for _, text in cases]),
+                         [escaped(key) for key, _ in cases])
+        shown = {key: label for key, label in labels.items() if label.startswith("(")}
+        self.assertEqual(browser.run(call, "tupleKey", list(shown.values())),
+                         [escaped(key) for key in shown])
+        show("keys", prefix=" ('order', 17) ")
+        see("keys", r'\("order", 17, "Zürich"\)\s+paid')
+        show("keys", prefix="(order, 17)")
+        see("keys", "Not a tuple")
 
     def test_3_reports_and_card_payments(self) -> None:
         cards = db.ledger("cards")

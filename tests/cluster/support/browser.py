@@ -96,6 +96,11 @@ class Browser:
         box = self.run("return document.querySelector(arguments[0]).getBoundingClientRect().toJSON()", selector)
         return {name: round(box[name]) for name in ("x", "y", "width", "height")}
 
+    def cut(self, selector):
+        """The beginnings of the texts of such elements that are too narrow for their content."""
+        return self.run("""return [...document.querySelectorAll(arguments[0])]
+            .filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.innerText.slice(0, 80))""", selector)
+
     def press(self, keys):
         actions = [{"type": kind, "value": key} for key in keys for kind in ("keyDown", "keyUp")]
         self.command("/actions", {"actions": [{"type": "key", "id": "keyboard", "actions": actions}]})

@@ -70,6 +70,12 @@ Test(placement_inspect, the_key_of_a_split_is_escaped) {
     expect_newest_events(1, "text", "range 7 was split off range 2 at x\\x1b[2J\\xff;");
 }
 
+Test(placement_inspect, the_key_of_a_split_is_shown_as_a_tuple) {
+    driver->planning.survey.settled = true;
+    tell(7, "\x02tenant", "m", 2);
+    expect_newest_events(1, "text", "range 7 was split off range 1 at (\"tenant\"...);");
+}
+
 static void name_node(uint64_t node_id, const char *name) {
     buf_assign(&placement_state_node(&driver->state, node_id)->name, slice_from_text(name));
 }
@@ -150,6 +156,8 @@ Test(placement_inspect, ranges_are_searched_sorted_and_paged) {
     expect_found((struct placement_range_search){.text = TEXT("goat")}, "9;");
     expect_found((struct placement_range_search){.text = TEXT("ox")}, "9;5;");
     expect_found((struct placement_range_search){.text = TEXT("5")}, "1;5;");
+    expect_found((struct placement_range_search){.range_id = 5}, "5;");
+    expect_found((struct placement_range_search){.range_id = 6}, "");
     expect_found((struct placement_range_search){.node_id = 4}, "");
     expect_found((struct placement_range_search){.order = PLACEMENT_BY_ID,
                                                  .descending = true,
