@@ -8,6 +8,7 @@ import unittest
 import cluster
 from cluster import Cluster, run, wait_until
 from http_port import EVERYWHERE, scrape
+from proxy import Proxy
 
 GAUGE = "flotilla_cluster_findings"
 ODD_NAME = 'a"sh\\'
@@ -77,12 +78,19 @@ class Findings(unittest.TestCase):
         c.wait_status("the note ends", lambda status: not any(
             note["kind"] == "not-isolated" for note in status["notes"]), 60)
 
+
+class Transfers(unittest.TestCase):
     def test_placement_knows_the_leader_after_a_transfer(self) -> None:
-        self.c.admin("schedulers", "pause", "all")
-        for node_id in [1, 2, 3] * 4:
-            self.c.admin("range", "transfer-leader", "--key", "a", "--to-node", node_id,
-                         "--timeout-ms", 30000)
-            self.assertEqual(self.c.admin("ranges")["ranges"][0]["leader_node"], node_id)
+        """The nodes' reports are late, since each waits for the answer to the one before."""
+        c = Cluster(ranges=1, secure=False, placement_options=["--node-heartbeat-ms", 100])
+        way = Proxy(0, c.placement.port, latency_s=0.3)
+        for node in c.nodes:
+            node.arguments[node.arguments.index("--placement") + 1] = f"127.0.0.1:{way.port}"
+        with c:
+            for node_id in [1, 2, 3] * 3:
+                c.admin("range", "transfer-leader", "--range", 1, "--to-node", node_id,
+                        "--timeout-ms", 30000)
+                self.assertEqual(c.admin("ranges")["ranges"][0]["leader_node"], node_id)
 
 
 if __name__ == "__main__":

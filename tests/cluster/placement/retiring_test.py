@@ -91,7 +91,8 @@ class Retiring(unittest.TestCase):
         self.admin("status", "--check", "--json", code=1)
         self.admin("status", "--check", "--watch", code=2)
         nodes, recovery = advice.split("; ")
-        self.assertRegex(nodes, rf"start the missing nodes \({c.word(2)}(: \S+)?, {c.word(4)}(: \S+)?\)")
+        self.assertRegex(nodes,
+                         rf"start the missing nodes \({c.word(2)}(: \S+)?, {c.word(4)}(: \S+)?\)")
         for refusal in (self.refusal("decommission", 2),
                         self.admin("node", "forget", 2, "--yes", code=1)):
             self.assertRegex(refusal, rf"start the missing nodes \({c.word(2)}(: \S+)?, 4\); ")
