@@ -10,7 +10,7 @@ static struct placement_report status;
 static void begin(void) {
     for (size_t i = 0; i < 2; i++)
         nodes[i] = (struct placement_report_node){
-            .id = i + 1, .name = "", .state = "up", .unfit = "", .alive = true};
+            .id = i + 1, .name = "", .address = "", .state = "up", .unfit = "", .alive = true};
     status = (struct placement_report){.born = true,
                                        .nodes = nodes,
                                        .node_count = 2,
