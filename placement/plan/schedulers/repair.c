@@ -201,6 +201,18 @@ static struct census count_voters(const struct plan_round *round, const struct p
     return census;
 }
 
+/* A range with keys of two rules is split before it grows, or the keys of the weaker rule would be
+ * copied in vain. It does not wait if it lacks a replica that it had, or if no split is coming. */
+static bool awaits_split(const struct plan_round *round, uint32_t range, struct census census) {
+    const struct plan_view *view = round->view;
+    const struct plan_range *row = &view->ranges[range];
+    const bool is_whole = census.live == census.voters && census.voters % 2 == 1 &&
+                          census.voters >= view->rules[0].replicas;
+    return row->border.len > 0 && is_whole && !row->damaged && !plan_paused(round, PLAN_RULES) &&
+           !round->planner->mass_loss &&
+           !plan_memory_resting(&round->planner->memory, row->range_id, view->now_ms);
+}
+
 static void repair_range(struct plan_round *round, uint32_t range, bool urgent) {
     const struct plan_range *row = &round->view->ranges[range];
     const struct census census = count_voters(round, row);
@@ -215,6 +227,7 @@ static void repair_range(struct plan_round *round, uint32_t range, bool urgent) 
                      "admin unsafe-recover --help`",
                      live, voters);
     if (live <= voters / 2 || urgent != (live == voters / 2 + 1)) return;
+    if (voters < wanted && awaits_split(round, range, census)) return;
     const bool has_surplus = plan_has_surplus(round->view, row);
     if (round->busy[range] && !has_surplus && (lost != PLAN_NOWHERE || voters < wanted))
         displace(round, range, lost);

@@ -169,6 +169,40 @@ Test(plan_choices, rules_bring_replicas_and_leaders_to_their_place) {
     check(PLAN_DRAIN, pin_leaders, drained, 1);
 }
 
+/* A rule for five replicas covers only the first keys of the range. */
+static void give_small_rule(const char *nodes, const char *range) {
+    give(PLAN_REPAIR, nodes, range);
+    given.view.settings.paused &= ~(1U << PLAN_RULES);
+    given.view.rule_count = 2;
+    given.rules[1] = (struct plan_rule){.replicas = 5};
+    given.ranges[0].rule = 1;
+    given.ranges[0].border = TEXT("m");
+}
+
+Test(plan_choices, a_range_is_split_before_it_grows_unless_it_lacks_a_replica) {
+    static const char *const cases[][3] = {{"uuuuu", "123", "1:S"},
+                                           {"uuuuu", "12", "1:+3"},
+                                           {"uuluu", "123", "1:+4-3"},
+                                           {"uuauu", "123", "1:+4"}};
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        give_small_rule(cases[i][0], cases[i][1]);
+        cr_expect_str_eq(planned(), cases[i][2]);
+        cr_expect_str_eq(planned(), cases[i][2], "and nothing displaces that");
+    }
+}
+
+Test(plan_choices, a_range_grows_if_no_split_is_coming) {
+    give_small_rule("uuuuu", "123");
+    given.view.settings.paused |= 1U << PLAN_RULES;
+    cr_expect_str_eq(planned(), "1:+4");
+    give_small_rule("uuuuu", "123");
+    cr_assert_str_eq(planned(), "1:S");
+    cr_assert_eq(planner_end(given.planner, planner_operator(given.planner, 1)->operator_id,
+                             PLAN_REFUSED, TEXT("no")),
+                 STATUS_OK);
+    cr_expect_str_eq(planned(), "1:+4");
+}
+
 Test(plan_choices, a_range_is_split_at_a_border_once) {
     give(PLAN_RULES, "uuua", "123 124");
     given.ranges[0].border = given.ranges[1].border = TEXT("m");
