@@ -63,6 +63,7 @@ void range_split_apply(struct range_replica *replica, const struct raft_entry *e
     range_lock_split(replica, split.key);
     make_halves(&replica->descriptor, &right, &split);
     range_merge_forget(replica);
+    range_rates_forget(replica);
     replica->apply.record_changed = true;
     replica->apply.broadcast_commit = replica->leads;
     bool leads =

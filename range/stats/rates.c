@@ -69,6 +69,16 @@ void range_rates_look(struct range_replica *replica) {
     rates->looked_us = now_us;
 }
 
+void range_rates_forget(struct range_replica *replica) {
+    *replica->rates = (struct range_replica_rates){.writes = replica->figures.writes_total,
+                                                   .reads = replica->figures.reads_total,
+                                                   .looked_us = replica->worker->now_us,
+                                                   .since_us = replica->worker->now_us};
+    replica->figures.hot_key = false;
+    replica->figures.whole_despite_load = false;
+    range_status_stale(replica);
+}
+
 uint32_t range_rates_per_s(uint64_t milli, uint64_t looked_us, uint64_t now_us) {
     uint64_t quiet_us = now_us > looked_us + 2 * LOOK_US ? now_us - looked_us : 0;
     if (quiet_us >= RANGE_RATES_US) return 0;

@@ -52,6 +52,8 @@ uint32_t range_rates_weight(const struct txn_command *command);
 bool range_rates_due(struct range_worker *worker);
 /* Does nothing when the last look is not half a second old. */
 void range_rates_look(struct range_replica *replica);
+/* After a split: what the range did before may all belong to the other half. */
+void range_rates_forget(struct range_replica *replica);
 /* Between the last two looks. */
 uint64_t range_rates_operations_per_s(const struct range_replica *replica);
 /* The same, with the extra work of large requests (work.c). */
