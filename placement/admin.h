@@ -37,6 +37,9 @@ enum placement_admin_what {
     /* `rule` for some keys of another, which goes on for the rest. `if_unchanged` is of that one.
      */
     PLACEMENT_ADMIN_RULE_WITHIN = 16,
+    /* No scheduler merges at the key `start` for the time in `value`, such as 90m; 0s releases the
+     * split. The answer is an empty object. */
+    PLACEMENT_ADMIN_KEEP_SPLIT = 17,
     PLACEMENT_ADMIN_RANGES = 20, /* one page, from the key `start` on */
     PLACEMENT_ADMIN_BACKUP = 12, /* the answer: {backup: backup.h, in hexadecimal} */
     /* `key`: only that one. `start`: one page, of the names after it; if more follow, the

@@ -23,6 +23,7 @@ static inline bool placement_admin_takes_id(enum placement_admin_what what) {
     case PLACEMENT_ADMIN_RULE_WITHIN:
     case PLACEMENT_ADMIN_ISOLATE:
     case PLACEMENT_ADMIN_UNISOLATE:
+    case PLACEMENT_ADMIN_KEEP_SPLIT:
     case PLACEMENT_ADMIN_NODE_WEIGHT:
     case PLACEMENT_ADMIN_ACCESS_CHANGE:
     case PLACEMENT_ADMIN_UPGRADE_FINALIZE:

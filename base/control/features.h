@@ -30,6 +30,8 @@
     X(COMPARED_OPERATIONS, 11, "records that hold a repeat to its first operations") \
     X(HELD_SNAPSHOTS, 11, "held snapshots")                                          \
     X(BATCH_PARTS, 11, "batch gets without a timestamp from placement")              \
+    X(KEPT_SPLITS, 11, "splits that are kept for a stated time")                     \
+    X(KEPT_VERDICTS, 11, "verdicts on unfit nodes that outlast placement's leader")  \
     X(CLEARS, 11, "clears and loads of spans")                                       \
     X(DEADLINES, 11, "kept and absolute deadlines, and counters that expire")        \
     X(TURNS, 11, "turns of transactions")

@@ -56,7 +56,9 @@ static const struct config_option check_options[] = {KEY_FORM_TUPLE(struct range
 
 static const struct config_table list_table = {
     .command = "admin ranges",
-    .synopsis = "Lists the ranges with their keys, leader, replicas, size, load and problems.",
+    .synopsis =
+        "Lists the ranges with their keys, leader, replicas, size, load and problems. "
+        "KEPT says for how much longer a split by hand at the range's start is safe from merges.",
     .examples = "  flotilla admin ranges --sort size --limit 10\n"
                 "  flotilla admin ranges --key issuer/MUNI-77/\n"
                 "  flotilla admin ranges --node db3 --problems --json\n",
@@ -246,19 +248,54 @@ static void add_row(struct table *table, const struct listing *listing, bool nam
         buf_printf(notes, "PROBLEM: range %" PRIu64 ": %s\n", id, admin_text(range, "problem"));
 }
 
+static bool shows_kept_split(const struct listing *listing, size_t shown) {
+    for (size_t i = 0; listing->table == &list_table && i < shown; i++)
+        if (admin_number(listing->rows[i].range, "split_kept_ms") > 0) return true;
+    return false;
+}
+
+/* For how much longer the split at the range's start is kept, rounded up in a unit that fits. */
+static void add_kept(struct table *table, const cJSON *range) {
+    static const struct {
+        uint64_t ms;
+        char name;
+    } units[] = {{86400000, 'd'}, {3600000, 'h'}, {60000, 'm'}, {1000, 's'}};
+    const uint64_t ms = admin_number(range, "split_kept_ms");
+    size_t at = 0;
+    while (units[at].name != 's' && ms <= 2 * units[at].ms)
+        at++;
+    struct buf cell = {0};
+    if (ms > 0)
+        buf_printf(&cell, "%" PRIu64 "%c", (ms + units[at].ms - 1) / units[at].ms, units[at].name);
+    else
+        buf_printf(&cell, "-");
+    table_add(table, slice_from_buf(&cell));
+    buf_done(&cell);
+}
+
 static void print_table(const struct listing *listing, size_t shown) {
     const bool names_fit = do_names_fit(listing, shown);
+    const bool shows_kept = shows_kept_split(listing, shown);
     const char *replicas = names_fit ? "NODES" : "NODE IDS";
     const enum table_kind bound = key_form_column(listing->options.form);
     const struct table_column columns[] = {
-        {"ID", TABLE_NUMBER},       {"START", bound},          {"END", bound},
-        {"LEADER", TABLE_TEXT},     {replicas, TABLE_TEXT},    {"SIZE", TABLE_NUMBER},
-        {"WRITES/S", TABLE_NUMBER}, {"READS/S", TABLE_NUMBER}, {0},
+        {"ID", TABLE_NUMBER},
+        {"START", bound},
+        {"END", bound},
+        {"LEADER", TABLE_TEXT},
+        {replicas, TABLE_TEXT},
+        {"SIZE", TABLE_NUMBER},
+        {"WRITES/S", TABLE_NUMBER},
+        {"READS/S", TABLE_NUMBER},
+        {shows_kept ? "KEPT" : NULL, TABLE_NUMBER},
+        {0},
     };
     struct table table = {.columns = columns};
     struct buf out = {0}, notes = {0};
-    for (size_t i = 0; i < shown; i++)
+    for (size_t i = 0; i < shown; i++) {
         add_row(&table, listing, names_fit, listing->rows[i].range, &notes);
+        if (shows_kept) add_kept(&table, listing->rows[i].range);
+    }
     table_print_take(&table, &out);
     buf_append(&out, slice_from_buf(&notes));
     if (listing->table == &check_table && shown == 0)

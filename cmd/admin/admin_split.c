@@ -1,5 +1,8 @@
-/* `flotilla admin range split` and `merge`: a range begins at a key from now on, or none does. */
+/* `flotilla admin range split` and `merge`: a range begins at a key from now on, or none does.
+ * The range's leader makes the split, and placement is then asked to keep it. */
 
+#include "base/config/quantity.h"
+#include "base/control/settings.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/notes.h"
@@ -11,9 +14,11 @@
 #define REQUEST_US 2000000u
 #define PAUSE_US 50000u
 
+_Static_assert(PLACEMENT_KEPT_SPLIT_DAYS == 7, "the default of --for");
+
 struct split_options {
     struct common_options common;
-    char *placement, *key;
+    char *placement, *key, *duration;
     uint64_t timeout_s;
     struct key_form form;
     bool json; /* taken as by every command: the answer is JSON anyway */
@@ -27,6 +32,8 @@ static const struct config_option split_options[] = {
     OPTION("hex", CONFIG_BOOL, form.hex, "false", "", 0, 0,
            "--key is hexadecimal: 6100 for a\\x00"),
     KEY_FORM_OPTIONS(struct split_options, form),
+    OPTION("for", CONFIG_DURATION, duration, "7d", "", 0, 0,
+           "placement does not merge the halves for this long, up to 365d; 0s releases the split"),
     OPTION("timeout-s", CONFIG_U64, timeout_s, "10", "s", 1, 86400, "give up after this long"),
     ADMIN_JSON(struct split_options),
     ADMIN_PLACEMENT(struct split_options),
@@ -37,8 +44,11 @@ static const struct config_table split_table = {
     .command = "admin range split",
     .synopsis =
         "Splits the range that holds a key, so that a new range begins at that key. No data moves "
-        "and clients are not interrupted: both halves keep the same leader. Safe to run again.",
-    .examples = "  flotilla admin range split --key issuer/MUNI-77/\n",
+        "and clients are not interrupted: both halves keep the same leader. The split lasts "
+        "for the time of --for, even while the halves are empty. Safe to run again, which restarts "
+        "that time.",
+    .examples = "  flotilla admin range split --key issuer/MUNI-77/\n"
+                "  flotilla admin range split --key orders/2027/ --for 30d\n",
     TABLE_OPTIONS(split_options),
 };
 
@@ -72,6 +82,7 @@ struct split {
     struct rpc_loop *loop;
     struct router_runtime *runtime;
     uint64_t deadline_us;
+    uint64_t keep_ms;       /* --for; 0 for a merge */
     bool reading, answered; /* of the last request */
     enum router_code code;
     bool found_no_bound;
@@ -122,6 +133,51 @@ static bool ask(struct split *split, bool reading) {
     return split->code == ROUTER_OK;
 }
 
+/* Tells placement for how long to keep the boundary. A merge releases it, which only frees its
+ * place in placement's list. False: placement did not answer, and that was said. A refusal, as by a
+ * cluster that is not finalized, is only a warning: the split itself is made. */
+static bool keep(const struct split *split, uint64_t *ret_kept_ms) {
+    const struct placement_admin_request request = {
+        .what = PLACEMENT_ADMIN_KEEP_SPLIT,
+        .start = slice_from_buf(&split->key),
+        .value = slice_from_text(split->keep_ms > 0 ? split->options.duration : "0s")};
+    struct admin_asker asker = {0};
+    if (!admin_asker_init(&asker, split->table->command, split->options.placement,
+                          REQUEST_US / 1000)) {
+        admin_asker_done(&asker);
+        return false;
+    }
+    bool is_over = false;
+    for (;;) {
+        is_over = admin_ask(&asker, &request) || split->op == ROUTER_MERGE ||
+                  asker.status == STATUS_INVALID || asker.status == STATUS_TOO_LARGE;
+        if (is_over || rpc_loop_now_us(asker.loop) + PAUSE_US >= split->deadline_us) break;
+        rpc_loop_pause(asker.loop, PAUSE_US);
+    }
+    if (!is_over)
+        common_complain_text(split->table->command,
+                             "the range is split, but placement has not confirmed for how long: "
+                             "%s; run this again",
+                             buf_text(&asker.text));
+    else if (asker.status != STATUS_OK && split->keep_ms > 0)
+        common_complain_text(split->table->command,
+                             "warning: the range is split, but idle halves may be merged again: %s",
+                             buf_text(&asker.text));
+    *ret_kept_ms = asker.status == STATUS_OK ? split->keep_ms : 0;
+    admin_asker_done(&asker);
+    return is_over;
+}
+
+/* False: the reason was said. */
+static bool read_duration(struct split *split) {
+    if (split->op == ROUTER_MERGE) return true;
+    if (!quantity_parse_ms(slice_from_text(split->options.duration), &split->keep_ms) &&
+        split->keep_ms <= SETTING_YEAR_MS)
+        return true;
+    common_complain_text(split->table->command, "--for must be a time from 0s to 365d");
+    return false;
+}
+
 /* Asking again is safe: what is so already is what was wanted. The router judges that by its cache,
  * and placement's map may be a heartbeat old. A linearizable read of the key corrects it first. */
 static int ask_until_done(struct split *split) {
@@ -142,10 +198,14 @@ static int ask_until_done(struct split *split) {
                              "found no range that begins at this key. If `flotilla admin ranges` "
                              "shows a tuple, give it with --tuple; if it shows \\x00 or the like, "
                              "with --escaped or --hex");
+    uint64_t kept_ms = 0;
+    if (placement_kept_split_is_valid(slice_from_buf(&split->key)) && !keep(split, &kept_ms))
+        return CMD_FAILED;
     cJSON *object = json_object();
     json_add_u64(object, "range", split->range_id);
     json_add_escaped(object, "start", slice_from_buf(&split->start));
     json_add_u64(object, "span_version", split->span_version);
+    if (split->op == ROUTER_SPLIT) json_add_u64(object, "split_kept_ms", kept_ms);
     common_print_json_take(object);
     return CMD_OK;
 }
@@ -160,7 +220,8 @@ static int run(const struct command_args *args) {
     if (loaded != COMMON_GO_ON) return loaded;
     split.loop = dial_loop_new();
     split.deadline_us = rpc_loop_now_us(split.loop) + split.options.timeout_s * 1000000;
-    if (!key_form_read(split.options.form, table->command, "--key", split.options.key, &split.key))
+    if (!read_duration(&split) ||
+        !key_form_read(split.options.form, table->command, "--key", split.options.key, &split.key))
         exit_code = CMD_USAGE;
     else if (refused_by_placement(split.options.placement, &error))
         exit_code = CMD_FAILED;

@@ -1,10 +1,11 @@
 /* Turns an administrator's request to move, lead, split, merge or scatter a range into an operator
- * of the planner. */
+ * of the planner, and one to keep a split into a command. */
 #include "placement/driver/internal.h"
 #include "placement/service/node_names.h"
 
 #include <inttypes.h>
 
+#include "base/config/quantity.h"
 #include "placement/admin.h"
 #include "placement/driver/drains.h"
 #include "placement/plan/view.h"
@@ -97,4 +98,23 @@ enum status placement_driver_begin_operator(struct placement_driver *driver,
     /* By the next round the lead may have moved, and the event could not say from where. */
     if (status == STATUS_OK) placement_driver_log_operators(driver);
     return status;
+}
+
+enum status placement_driver_prepare_split(struct placement_driver *driver,
+                                           const struct placement_admin_request *request,
+                                           struct placement_command *ret_command) {
+    uint64_t ms;
+    if (!placement_kept_split_is_valid(request->start)) {
+        buf_printf(&driver->text, "the key of a split has 1 to %u bytes", PLACEMENT_KEY_BYTES_MAX);
+        return STATUS_INVALID;
+    }
+    if (quantity_parse_ms(request->value, &ms) || ms > SETTING_YEAR_MS) {
+        buf_printf(&driver->text, "--for must be a time from 0s to 365d");
+        return STATUS_INVALID;
+    }
+    const uint64_t now_ms = placement_driver_wall_ms(driver);
+    *ret_command = (struct placement_command){
+        .kind = PLACEMENT_KEEP_SPLIT,
+        .split = {.key = request->start, .now_ms = now_ms, .until_ms = now_ms + ms}};
+    return STATUS_OK;
 }

@@ -238,6 +238,7 @@ static void begin_serving(struct placement_driver *driver) {
     placement_view_init(&driver->view, driver->now_us);
     for (uint32_t i = 0; i < driver->state.range_count; i++)
         placement_view_learn(&driver->view, &driver->state.ranges[i].descriptor);
+    placement_driver_inherit_verdicts(driver);
     placement_driver_begin_planning(driver);
     placement_driver_begin_following(driver);
     placement_driver_begin_recall(driver);

@@ -83,6 +83,9 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
     case PLACEMENT_ADMIN_UPGRADE_FINALIZE:
         placement_answer_upgrade(driver, &answer);
         break;
+    case PLACEMENT_ADMIN_KEEP_SPLIT:
+        buf_printf(&lines, "done\n");
+        break;
     case PLACEMENT_ADMIN_ACCESS_CHANGE: /* tell_changed */
     case PLACEMENT_ADMIN_BACKUP:        /* tell_backup */
     case PLACEMENT_ADMIN_RANGES:        /* tell_page */
@@ -548,6 +551,14 @@ static void steer_leaders(const struct admin_call *call) {
         propose(call, &command);
 }
 
+static void keep_split(const struct admin_call *call) {
+    struct placement_command command;
+    if (placement_driver_prepare_split(call->driver, call->request, &command) == STATUS_OK)
+        propose(call, &command);
+    else
+        refuse(call, STATUS_INVALID);
+}
+
 static void cancel_operator(const struct admin_call *call) {
     struct placement_driver *driver = call->driver;
     uint64_t operator_id = call->request->operator_id;
@@ -673,6 +684,9 @@ void placement_driver_run_admin(struct placement_driver *driver, struct placemen
     case PLACEMENT_ADMIN_UNISOLATE:
     case PLACEMENT_ADMIN_NODE_WEIGHT:
         steer_leaders(&call);
+        return;
+    case PLACEMENT_ADMIN_KEEP_SPLIT:
+        keep_split(&call);
         return;
     case PLACEMENT_ADMIN_ACCESS_CHANGE:
         change_access(&call);

@@ -107,6 +107,7 @@ static void follow_command(struct placement_driver *driver, const struct placeme
     case PLACEMENT_JOIN_TOKEN:
     case PLACEMENT_PERMIT:
     case PLACEMENT_RELOCATE:
+    case PLACEMENT_KEEP_SPLIT: /* a script of many splits must not hold up the rounds */
     case PLACEMENT_CERTIFICATE:
     case PLACEMENT_ANSWER:
         return;

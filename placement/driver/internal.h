@@ -67,6 +67,11 @@ enum status placement_driver_prepare_weight(struct placement_driver *driver,
                                             const struct placement_admin_request *request,
                                             struct placement_command *ret_command) MUST_CHECK;
 
+/* admin_operators.c. The same for a split that is to be kept. */
+enum status placement_driver_prepare_split(struct placement_driver *driver,
+                                           const struct placement_admin_request *request,
+                                           struct placement_command *ret_command) MUST_CHECK;
+
 /* admin_operators.c. Begins the operator that the request asks for, or finds the same one under
  * way. Unless the status is OK, `driver->text` says what is wrong. */
 

@@ -99,6 +99,7 @@ struct plan_range {
     bool worker_saturated;              /* on its leader; known only with kept_whole */
     uint64_t merge_bytes_max;           /* its leader would split a larger merge; 0: none */
     bool begins_at_birth_key;           /* the cluster was born with a boundary at its start */
+    bool split_kept;                    /* a person wants the boundary at its start to stay */
     bool damaged;                       /* its replicas differ, or one cannot be read */
     uint32_t rule;                      /* index into plan_view.rules */
     uint32_t

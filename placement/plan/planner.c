@@ -58,6 +58,16 @@ static bool meets_damage(const struct plan_view *view, const struct plan_entry *
     return false;
 }
 
+/* A person may ask for a boundary while a scheduler prepares to merge it away. */
+static bool meets_kept_split(const struct plan_view *view, const struct plan_entry *entry) {
+    if (entry->operator_.scheduler != PLAN_MERGE) return false;
+    uint32_t right = entry->range;
+    if (right + 1 < view->range_count &&
+        view->ranges[right + 1].range_id == entry->operator_.neighbour_range_id)
+        right++;
+    return view->ranges[right].split_kept;
+}
+
 /* A copy that is given up begins anew, so a large range gets time in proportion. */
 static uint64_t allowed_ms(const struct plan_view *view, const struct plan_entry *entry) {
     const struct plan_operator *operator_ = &entry->operator_;
@@ -96,6 +106,10 @@ static bool judge(struct planner *planner, const struct plan_view *view, struct 
     if (meets_damage(view, entry)) {
         plan_operators_end(planner, entry, PLAN_POINTLESS,
                            "a range is damaged: see `flotilla admin check`");
+        return true;
+    }
+    if (meets_kept_split(view, entry)) {
+        plan_operators_end(planner, entry, PLAN_POINTLESS, "an administrator keeps the split");
         return true;
     }
     uint64_t limit_ms = allowed_ms(view, entry);

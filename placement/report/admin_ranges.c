@@ -3,7 +3,8 @@
  *   {ranges: [{id, start, end, leader_node (0: unknown), leader_term, conf_version, span_version,
  *              joint, nodes: [id], roles: [name], bytes, log_bytes, writes_per_s, reads_per_s
  *              (null without a leader), hot_key, kept_whole, problem (null: none),
- *              severity (0: none),
+ *              severity (0: none), split_kept_ms (for how much longer no scheduler merges at its
+ *              start; 0: one may),
  *              damaged, oversized, compared_ms_ago (null: never), availability, live: [bool]}],
  *    next (the start of the next page in hexadecimal; absent on the last)} */
 #include "placement/report/admin_ranges.h"
@@ -217,7 +218,7 @@ static void add_figures(cJSON *object, const struct plan_view *view, const struc
 
 struct placement_survey placement_ranges_survey(struct placement_driver *driver) {
     struct placement_settings settings;
-    struct placement_survey survey = {0};
+    struct placement_survey survey = {.wall_ms = placement_driver_wall_ms(driver)};
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
     placement_survey_nodes(&survey, &driver->state, &driver->view, &settings, driver->now_us,
                            driver->config.silence_ms * 1000);
@@ -253,6 +254,10 @@ void placement_add_range(const struct placement_driver *driver, const struct acc
     json_add_u64(object, "leader_term", range->leader_term);
     json_add_bool(object, "damaged", row.damaged);
     json_add_bool(object, "oversized", range->oversized);
+    json_add_u64(object, "split_kept_ms",
+                 placement_kept_splits_rest_ms(&driver->state.options.splits,
+                                               slice_from_buf(&descriptor->start),
+                                               survey->wall_ms));
     json_add_known(
         object, "compared_ms_ago",
         placement_damage_ms_ago(range->compared.at_ms, placement_driver_timestamp_ms(driver)));

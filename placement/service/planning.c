@@ -3,6 +3,34 @@
 #include "placement/metrics.h"
 #include "placement/service/service.h"
 
+#define DAY_MS UINT64_C(86400000)
+
+/* Keeps a split that `flotilla admin operators add split` has made. Only the range's new end tells
+ * where its middle was. */
+static void keep_manual_split(struct placement_driver *driver, const struct plan_ended *ended) {
+    const struct plan_operator *operator_ = &ended->operator_;
+    if (ended->end != PLAN_FINISHED || operator_->scheduler != PLAN_BY_HAND ||
+        operator_->steps[0].kind != PLAN_STEP_SPLIT ||
+        !feature_is_on(FEATURE_KEPT_SPLITS, driver->state.range_version))
+        return;
+    const struct placement_view_range *range =
+        placement_view_range(&driver->view, operator_->range_id);
+    if (!range || range->piece_count == 0) return;
+    const struct placement_spans *spans = &driver->view.spans;
+    const struct placement_descriptor *left =
+        &spans->pieces[placement_spans_at(spans, slice_from_buf(&range->start))]->descriptor;
+    const uint64_t now_ms = placement_driver_wall_ms(driver);
+    const struct placement_command command = {
+        .kind = PLACEMENT_KEEP_SPLIT,
+        .split = {.key = slice_from_buf(&left->end),
+                  .now_ms = now_ms,
+                  .until_ms = now_ms + (PLACEMENT_KEPT_SPLIT_DAYS * DAY_MS)}};
+    if (left->range_id != operator_->range_id ||
+        !placement_kept_split_is_valid(command.split.key) ||
+        placement_driver_propose(driver, &command, NULL) != STATUS_OK)
+        log_warn("placement_split_not_kept", "range=%" PRIu64, operator_->range_id);
+}
+
 /* ---- the log ---- */
 
 static void log_begun(struct placement_driver *driver) {
@@ -31,6 +59,7 @@ static void log_ended(struct placement_driver *driver) {
                                                : &metric_placement_operators_given_up_total,
                    1);
         placement_event_operator(driver, &ended->operator_, ended);
+        keep_manual_split(driver, ended);
         log_info("placement_operator_ended",
                  "operator=%" PRIu64 " range=%" PRIu64 " outcome=%s reason=\"%s\"",
                  ended->operator_.operator_id, ended->operator_.range_id, plan_end_name(ended->end),

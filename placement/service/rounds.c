@@ -107,6 +107,7 @@ static void begin_survey(struct placement_driver *driver) {
     placement_survey_begin(&planning->next_survey, &planning->survey, &driver->state, &driver->view,
                            &settings, driver->now_us, driver->config.silence_ms * 1000);
     planning->next_survey.view.filling = filling;
+    planning->next_survey.wall_ms = placement_driver_wall_ms(driver);
     planning->phase = PLACEMENT_SURVEYING;
     planning->next_us = driver->now_us;
     planning->outdated = false;
@@ -202,6 +203,7 @@ static void finish_round(struct placement_driver *driver) {
                planner_resume(planning->planner, stand_in, may_start, driver));
     placement_driver_log_operators(driver);
     if (!planning->outdated) choose_range_sizes(driver);
+    if (!planning->outdated) placement_driver_record_verdicts(driver);
     placement_driver_end_pauses(driver);
     placement_driver_list_late_node(driver);
     placement_alarms_follow(driver);

@@ -189,6 +189,13 @@ void placement_driver_note_pauses(struct placement_driver *driver,
 /* Proposes to end those whose time is over. */
 void placement_driver_end_pauses(struct placement_driver *driver);
 
+/* verdicts.c: which nodes are unfit outlasts a leadership. */
+
+/* Into the view of a leadership that begins. */
+void placement_driver_inherit_verdicts(struct placement_driver *driver);
+/* After a round: proposes them, if they have changed. */
+void placement_driver_record_verdicts(struct placement_driver *driver);
+
 /* census.c: counts over all ranges, taken in slices while there are many. */
 
 void placement_driver_take_census(struct placement_driver *driver);

@@ -32,6 +32,7 @@
  *   11: ISOLATE     prefix: varint length ‖ bytes ‖ is isolated u8
  *   11: RULE_WITHIN rule, with replicas
  *   12: CERTIFICATE uuid 16 bytes ‖ issued varint
+ *   12: KEEP_SPLIT  key: varint length ‖ bytes ‖ now varint ‖ until varint
  *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands
  *
  * Release d9f6cc8c wrote version 1. No release wrote version 2, and it is refused. */
@@ -50,6 +51,7 @@
 #define VERSION_ISOLATE PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_ISOLATION)
 #define VERSION_WITHIN PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_SINCE_INNER_RULES)
 #define VERSION_RETIRED PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_RETIRED_NODES))
+#define VERSION_SPLITS PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_KEPT_SPLITS))
 #define HAS_REQUEST_ID 0x80U
 
 static bool needs_version_7(const struct placement_command *command) {
@@ -73,6 +75,7 @@ static uint32_t version_of_body(const struct placement_command *command) {
     if (command->kind == PLACEMENT_ISOLATE) return VERSION_ISOLATE;
     if (command->kind == PLACEMENT_RULE_WITHIN) return VERSION_WITHIN;
     if (command->kind == PLACEMENT_CERTIFICATE) return VERSION_RETIRED;
+    if (command->kind == PLACEMENT_KEEP_SPLIT) return VERSION_SPLITS;
     if (command->kind == PLACEMENT_NODE_SET && command->node.field == PLACEMENT_NODE_WEIGHT)
         return VERSION_WEIGHT;
     if (command->kind == PLACEMENT_FINALIZE)
@@ -211,6 +214,11 @@ static void encode_body(struct buf *out, uint32_t version,
     case PLACEMENT_ISOLATE:
         encode_bytes(out, command->isolation.prefix);
         encode_u8(out, command->isolation.is_isolated);
+        return;
+    case PLACEMENT_KEEP_SPLIT:
+        encode_bytes(out, command->split.key);
+        encode_varint(out, command->split.now_ms);
+        encode_varint(out, command->split.until_ms);
         return;
     case PLACEMENT_JOIN_TOKEN:
         encode_join_token(out, &command->join_token);
@@ -361,6 +369,14 @@ static void decode_isolation(struct decoder *in, uint8_t version,
         in->failed = true;
 }
 
+static void decode_split(struct decoder *in, uint8_t version,
+                         struct placement_split_change *split) {
+    split->key = decode_bytes(in);
+    split->now_ms = decode_varint(in);
+    split->until_ms = decode_varint(in);
+    if (version < VERSION_SPLITS || !placement_kept_split_is_valid(split->key)) in->failed = true;
+}
+
 static void decode_node_change(struct decoder *in, uint8_t version,
                                struct placement_node_change *change) {
     const enum placement_node_field last_field =
@@ -472,6 +488,9 @@ static void decode_body(struct decoder *in, uint8_t version, struct placement_co
         break;
     case PLACEMENT_ISOLATE:
         decode_isolation(in, version, command);
+        break;
+    case PLACEMENT_KEEP_SPLIT:
+        decode_split(in, version, &command->split);
         break;
     case PLACEMENT_JOIN_TOKEN:
         command->join_token.wall_ms = decode_varint(in);

@@ -49,6 +49,7 @@ enum placement_command_kind {
     PLACEMENT_ISOLATE = 25,     /* a prefix is isolated, or no longer */
     PLACEMENT_RULE_WITHIN = 26, /* some keys of a rule get one of their own */
     PLACEMENT_CERTIFICATE = 27, /* a node has presented a newer certificate with its name */
+    PLACEMENT_KEEP_SPLIT = 28,  /* no scheduler merges at a key for some time */
 };
 
 struct placement_form {
@@ -108,6 +109,7 @@ struct placement_command {
         struct placement_member_command member;
         struct placement_node_change node;
         struct placement_certificate certificate;
+        struct placement_split_change split;
         struct access_change access;
         struct {
             struct slice key, value; /* value empty: as if it had never been set */

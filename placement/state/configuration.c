@@ -1,13 +1,28 @@
 #include "placement/state/configuration.h"
 
+#include "base/assert.h"
 #include "placement/state/policy.h"
 #include "placement/state/settings.h"
 #include "placement/state/versions.h"
 
+/* Kept splits and verdicts are about this cluster's ranges and nodes, so no other gets them. */
+static void encode_shared_options(struct buf *out, const struct placement_option_set *options) {
+    struct placement_setting settings[PLACEMENT_SETTINGS_MAX];
+    struct placement_option_set shared = *options; /* borrows */
+    shared.splits = (struct placement_kept_splits){0};
+    shared.settings = settings;
+    shared.setting_count = 0;
+    ASSERT_CMP(options->setting_count, <=, PLACEMENT_SETTINGS_MAX);
+    for (uint32_t i = 0; i < options->setting_count; i++)
+        if (!slice_equal(slice_from_buf(&options->settings[i].key), PLACEMENT_VERDICTS_KEY))
+            settings[shared.setting_count++] = options->settings[i];
+    placement_options_encode(out, &shared);
+}
+
 void placement_configuration_encode(struct buf *out, const struct placement_state *state,
                                     struct slice policy) {
     encode_bytes(out, policy);
-    placement_options_encode(out, &state->options);
+    encode_shared_options(out, &state->options);
     for (uint32_t i = 0; i < state->history.hold_count; i++)
         if (state->history.holds[i].kind == HISTORY_HOLD_FEED)
             encode_bytes(out, state->history.holds[i].name);
@@ -227,6 +242,8 @@ void placement_configuration_adopt(struct placement_configuration *merged,
         take_handover(merged, state);
     for (uint32_t i = 0; i < merged->feed_count; i++)
         reserve_feed(&state->history, merged->feeds[i]);
+    merged->options.splits = state->options.splits;
+    state->options.splits = (struct placement_kept_splits){0};
     placement_options_done(&state->options);
     state->options = merged->options;
     merged->options = (struct placement_option_set){0};

@@ -14,6 +14,7 @@ void placement_options_done(struct placement_option_set *options) {
     memory_free(options->settings);
     memory_free(options->rules);
     placement_isolations_done(&options->isolations);
+    placement_kept_splits_done(&options->splits);
     *options = (struct placement_option_set){0};
 }
 
@@ -203,6 +204,7 @@ enum status placement_options_set_rule_within(struct placement_option_set *optio
 _Static_assert(PLACEMENT_REPLICAS_MAX < FOLLOWERS_ONLY, "the flag is no count");
 #define HAS_ISOLATIONS UINT64_C(512)
 _Static_assert(PLACEMENT_RULES_MAX < HAS_ISOLATIONS, "nor is this one");
+#define HAS_SPLITS UINT64_C(1024)
 
 void placement_rule_encode(struct buf *out, const struct placement_rule *rule) {
     encode_bytes(out, rule->start);
@@ -238,10 +240,13 @@ void placement_options_encode(struct buf *out, const struct placement_option_set
         encode_bytes(out, slice_from_buf(&options->settings[i].value));
     }
     const bool has_isolations = options->isolations.count > 0;
-    encode_varint(out, options->rule_count | (has_isolations ? HAS_ISOLATIONS : 0));
+    const bool has_splits = options->splits.count > 0;
+    encode_varint(out, options->rule_count | (has_isolations ? HAS_ISOLATIONS : 0) |
+                           (has_splits ? HAS_SPLITS : 0));
     for (uint32_t i = 0; i < options->rule_count; i++)
         buf_append(out, slice_from_buf(&options->rules[i].bytes));
     if (has_isolations) placement_isolations_encode(out, &options->isolations);
+    if (has_splits) placement_kept_splits_encode(out, &options->splits);
 }
 
 /* What goes in here one by one is in order then. */
@@ -254,7 +259,7 @@ void placement_options_decode(struct decoder *in, struct placement_option_set *o
             in->failed = true;
     }
     uint64_t rules = decode_varint(in);
-    for (uint64_t i = 0; i < (rules & ~HAS_ISOLATIONS) && !in->failed; i++) {
+    for (uint64_t i = 0; i < (rules & ~(HAS_ISOLATIONS | HAS_SPLITS)) && !in->failed; i++) {
         struct placement_rule rule;
         placement_rule_decode(in, &rule);
         if (in->failed || !rule.replicas ||
@@ -263,6 +268,7 @@ void placement_options_decode(struct decoder *in, struct placement_option_set *o
             in->failed = true;
     }
     if (rules & HAS_ISOLATIONS) placement_isolations_decode(in, &options->isolations);
+    if (rules & HAS_SPLITS) placement_kept_splits_decode(in, &options->splits);
 }
 
 void placement_options_check(const struct placement_option_set *options) {

@@ -9,6 +9,7 @@
 #include "base/status.h"
 #include "placement/limits.h"
 #include "placement/state/isolation.h"
+#include "placement/state/kept_splits.h"
 
 struct placement_setting {
     struct buf key, value; /* the value is never empty */
@@ -36,6 +37,7 @@ struct placement_option_set {
     struct placement_kept_rule *rules; /* ascending by start, without overlap */
     uint32_t rule_count;
     struct placement_isolations isolations;
+    struct placement_kept_splits splits;
 };
 
 void placement_options_done(struct placement_option_set *options);
@@ -73,7 +75,8 @@ void placement_rule_encode(struct buf *out, const struct placement_rule *rule);
 void placement_rule_decode(struct decoder *in, struct placement_rule *ret_rule);
 
 /* settings varint count ‖ (key, value: varint length ‖ bytes)* ‖ rules varint count,
- * plus 512 if isolated prefixes follow ‖ rule* ‖ those prefixes (isolation.h) */
+ * plus 512 if isolated prefixes follow, plus 1024 if kept splits do ‖ rule* ‖ those prefixes
+ * (isolation.h) ‖ those splits (kept_splits.h) */
 void placement_options_encode(struct buf *out, const struct placement_option_set *options);
 /* Into empty ones. A failure sticks to the decoder. */
 void placement_options_decode(struct decoder *in, struct placement_option_set *options);

@@ -11,6 +11,8 @@
 /* Not among the settings for people: the size that placement has chosen (plan/sizes.h). It takes
  * the place of the default of range-size. */
 #define PLACEMENT_CHOSEN_SIZE_KEY SLICE_LITERAL("chosen-range-size")
+/* Nor is this: the nodes that are judged unfit (service/verdicts.c). */
+#define PLACEMENT_VERDICTS_KEY SLICE_LITERAL("unfit-nodes")
 
 struct placement_settings {
     struct cluster_settings values;

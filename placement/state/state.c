@@ -577,6 +577,10 @@ static void apply_body(struct placement_state *state, const struct placement_com
         placement_apply_rule(state, command, outcome);
         placement_put_options(state, batch);
         return;
+    case PLACEMENT_KEEP_SPLIT:
+        placement_apply_kept_split(state, command, outcome);
+        placement_put_options(state, batch);
+        return;
     case PLACEMENT_ISOLATE:
         placement_apply_isolation(state, command, outcome);
         placement_put_options(state, batch);

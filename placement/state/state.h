@@ -168,6 +168,9 @@ void placement_apply_node_change(struct placement_state *state,
                                  struct storage_batch *batch, struct placement_outcome *outcome);
 void placement_apply_setting(struct placement_state *state, const struct placement_command *command,
                              struct placement_outcome *outcome);
+void placement_apply_kept_split(struct placement_state *state,
+                                const struct placement_command *command,
+                                struct placement_outcome *outcome);
 void placement_apply_isolation(struct placement_state *state,
                                const struct placement_command *command,
                                struct placement_outcome *outcome);

@@ -223,6 +223,17 @@ void placement_apply_isolation(struct placement_state *state,
     buf_printf(outcome->text, "; `flotilla admin rules get` lists the isolated prefixes");
 }
 
+void placement_apply_kept_split(struct placement_state *state,
+                                const struct placement_command *command,
+                                struct placement_outcome *outcome) {
+    outcome->status = placement_kept_splits_change(&state->options.splits, &command->split);
+    if (outcome->status && outcome->text)
+        buf_printf(outcome->text,
+                   "placement keeps at most %u splits, with %u KiB of keys: release some with "
+                   "`flotilla admin range split --for 0s`",
+                   PLACEMENT_KEPT_SPLITS_MAX, PLACEMENT_KEPT_SPLITS_BYTES_MAX >> 10);
+}
+
 void placement_apply_rule(struct placement_state *state, const struct placement_command *command,
                           struct placement_outcome *outcome) {
     const struct placement_rule *rule = &command->rule;

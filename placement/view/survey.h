@@ -29,7 +29,8 @@ struct placement_survey {
     struct arena borders;    /* copies: the view borrows nothing from the state */
     uint32_t node_cap, range_cap;
     uint64_t began_us, silence_us;
-    uint32_t registered;    /* nodes of the state when it began */
+    uint64_t wall_ms;    /* Unix time when it began, by which splits are kept; the caller sets it */
+    uint32_t registered; /* nodes of the state when it began */
     uint64_t epoch_changes; /* of the view when it began */
     struct buf cursor;      /* the key at which it goes on */
     struct placement_survey_findings found;

@@ -41,6 +41,8 @@ static struct admin_command command_of(const struct placement_admin_request *req
         return (struct admin_command){"isolate", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_UNISOLATE:
         return (struct admin_command){"unisolate", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_KEEP_SPLIT:
+        return (struct admin_command){"keep split", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_NODE_WEIGHT:
         return (struct admin_command){"node weight", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_UPGRADE_FINALIZE:
@@ -108,6 +110,7 @@ static void describe_other(const struct placement_admin_request *request,
         buf_assign(&record->key, request->value); /* where to split */
     else
         add_text(&record->detail, "value", request->value);
+    if (request->what == PLACEMENT_ADMIN_KEEP_SPLIT) buf_assign(&record->key, request->start);
 }
 
 static void describe(const struct placement_admin_request *request, struct admin_record *record) {
@@ -145,6 +148,13 @@ static bool has(const struct access_policy *policy, const struct principal *call
                               SLICE_EMPTY);
 }
 
+/* Whoever may split at a key may keep that split. */
+static bool keeps_own_split(const struct access_policy *policy, const struct principal *caller,
+                            const struct placement_admin_request *request) {
+    return request->what == PLACEMENT_ADMIN_KEEP_SPLIT && caller->kind == PRINCIPAL_USER &&
+           access_allows_key(policy, slice_from_text(caller->name), ACCESS_ADMIN, request->start);
+}
+
 static void refuse(struct rpc_call *call, struct admin_command command, const char *or_else) {
     struct buf text = {0};
     buf_printf(&text, "%s needs the permission %s on the whole cluster%s", command.name,
@@ -164,7 +174,8 @@ bool admin_guard_admit(const struct access_policy *policy, struct rpc_call *call
     struct admin_command command = command_of(request);
     bool looks = command.needs == ACCESS_MONITOR;
     bool is_admin = has(policy, caller, ACCESS_ADMIN);
-    if (!has(policy, caller, command.needs) && !(looks && is_admin)) {
+    if (!has(policy, caller, command.needs) && !(looks && is_admin) &&
+        !keeps_own_split(policy, caller, request)) {
         refuse(call, command, "");
         return false;
     }

@@ -42,6 +42,7 @@ test_sources = files(
   'state/formats_test.c',
   'state/isolation_test.c',
   'state/join_tokens_test.c',
+  'state/kept_splits_test.c',
   'state/member_plan_test.c',
   'state/members_test.c',
   'state/people_test.c',

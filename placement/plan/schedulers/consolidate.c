@@ -45,7 +45,8 @@ static bool is_ready(const struct plan_round *round, uint32_t range) {
 static bool may_merge(const struct plan_round *round, uint32_t left, double load_max) {
     const struct plan_range *ranges = &round->view->ranges[left];
     const struct plan_heat *heats = &round->heats[left];
-    return !ranges[1].begins_at_birth_key && plan_share_rule(&ranges[0], &ranges[1]) &&
+    return !ranges[1].begins_at_birth_key && !ranges[1].split_kept &&
+           plan_share_rule(&ranges[0], &ranges[1]) &&
            plan_heat_long_peak(&heats[0]) + plan_heat_long_peak(&heats[1]) <= load_max &&
            is_ready(round, left) && is_ready(round, left + 1);
 }

@@ -25,6 +25,7 @@ static bool are_small_and_cold(const struct plan_round *round, uint32_t left) {
     const struct plan_range *a = &view->ranges[left], *b = a + 1;
     const struct plan_heat *heat = &round->heats[left];
     uint64_t age_ms = view->settings.merge_after_ms;
+    if (b->split_kept) return false;
     /* What was cut at the birth of the cluster waits for a load that may be yet to come. */
     if (a->span_version == 1 || b->span_version == 1) return false;
     if (a->bytes + b->bytes > view->settings.merge_bytes || !plan_share_rule(a, b)) return false;

@@ -21,7 +21,7 @@ class RangeSize(unittest.TestCase):
         born = starts()
         keys = run(["bench", "split-keys", "--ranges", PIECES, "--issuers", c.issuers])[1]
         for key in keys.strip().split(","):
-            c.admin("range", "split", "--key", key)
+            c.admin("range", "split", "--key", key, "--for", "0s")
         load = c.steady_load(600, "--zipf", 0)  # too much for merges of idle ranges
         wait_until("placement knows the load", lambda: sum(
             span["writes_per_s"] > 25 for span in c.admin("ranges")["ranges"]) == PIECES, 120, 0.5)

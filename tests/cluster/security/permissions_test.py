@@ -334,6 +334,9 @@ class Programs(unittest.TestCase):
         c.admin("role", "grant", "ops", "admin", "o/")
         wait_until("ops may split", lambda: split("o/5")[0] == 0)
         wait_audited("node", ".delegated", kind="admin", principal="user:ops", action="range split")
+        self.assertNotIn("warning", split("o/5")[1])
+        wait_audited("placement", ".delegated", kind="admin", principal="user:ops",
+                     action="keep split")
         c.admin("range", "split", "--key", "o/7")
         wait_audited("node", ".admin", kind="admin", principal="user:root", action="range split")
         self.assertIn("lacks the permission admin", split("p/5")[1])

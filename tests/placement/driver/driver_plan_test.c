@@ -396,6 +396,30 @@ Test(placement_plans, a_slow_disk_loses_its_leaders) {
     cr_assert_gt(count_led(2), 0);
 }
 
+static void restart_placement(void) {
+    group_stop(&group, 0);
+    group_start(&group, 0);
+}
+
+Test(placement_plans, a_verdict_and_its_end_outlast_a_restart_of_placement) {
+    newest = true;
+    begin(1, 3, 0);
+    sync_us[1] = sync_us[3] = 1000;
+    sync_us[2] = 50000;
+    pass(35000, 3);
+    restart_placement();
+    for (uint32_t i = 0; i < 100; i++) {
+        pass(BEAT_US / 1000, 3);
+        cr_assert_eq(count_led(2), 0);
+    }
+    sync_us[2] = 1000;
+    pass(20000, 3);
+    cr_assert_gt(count_led(2), 0);
+    restart_placement();
+    pass(5000, 3);
+    cr_assert_eq(group_status(&group).problem_count, 0);
+}
+
 static void on_forgotten(void *ctx, const struct placement_admin_reply *reply) {
     *(bool *)ctx = reply->status == STATUS_OK;
 }

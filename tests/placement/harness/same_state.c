@@ -124,6 +124,7 @@ void assert_same_state(const struct placement_state *a, const struct placement_s
     SAME(options.setting_count);
     SAME(options.rule_count);
     SAME(options.isolations.count);
+    SAME(options.splits.count);
     for (uint32_t i = 0; i < a->node_count; i++)
         same_node(&a->nodes[i], &b->nodes[i]);
     for (uint32_t i = 0; i < a->range_count; i++) {
@@ -140,6 +141,10 @@ void assert_same_state(const struct placement_state *a, const struct placement_s
         SAME_BYTES(options.rules[i].bytes);
     for (uint32_t i = 0; i < a->options.isolations.count; i++)
         SAME_BYTES(options.isolations.items[i].prefix);
+    for (uint32_t i = 0; i < a->options.splits.count; i++) {
+        SAME_BYTES(options.splits.items[i].key);
+        SAME(options.splits.items[i].until_ms);
+    }
     same_history(&a->history, &b->history);
     SAME(answers.forgotten);
     SAME(answers.count);

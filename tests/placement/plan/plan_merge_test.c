@@ -36,6 +36,34 @@ Test(plan_merge, neighbours_are_brought_together_and_merged) {
     cr_assert_eq(cluster_range(&cluster, 21)->bytes, 10 * CLUSTER_MIB);
 }
 
+Test(plan_merge, a_kept_split_stays_until_it_expires) {
+    cluster_range(&cluster, 25)->split_kept = true;
+    run_for(900);
+    cr_assert_eq(cluster.merges, 8);
+    cluster_range(&cluster, 25)->split_kept = false;
+    run_for(60);
+    cr_assert_eq(cluster.merges, 9);
+}
+
+static bool is_merging(void) {
+    const struct plan_operator *operator_;
+    uint64_t cursor = 0;
+    while ((operator_ = planner_next(cluster.planner, &cursor)))
+        if (operator_->scheduler == PLAN_MERGE) return true;
+    return false;
+}
+
+Test(plan_merge, keeping_a_split_ends_the_preparations_for_its_merge) {
+    run_for(590);
+    for (uint32_t i = 0; i < 20; i++)
+        cluster_round(&cluster);
+    cr_assert(is_merging());
+    for (uint32_t i = 21; i < 30; i++)
+        cluster.ranges[i].split_kept = true;
+    cluster_round(&cluster);
+    cr_assert_not(is_merging());
+}
+
 Test(plan_merge, a_persons_merge_aligns_the_replicas_first) {
     struct buf error = {0};
     uint64_t id;

@@ -123,6 +123,12 @@ Test(plan_sizes, no_merge_comes_near_the_load_at_which_any_node_splits) {
     cr_assert_eq(run_for(30), RANGES);
 }
 
+Test(plan_sizes, kept_splits_stay) {
+    for (uint32_t i = 1; i < RANGES; i++)
+        cluster.ranges[i].split_kept = true;
+    cr_assert_eq(run_for(30), RANGES);
+}
+
 Test(plan_sizes, the_boundaries_of_the_birth_and_of_rules_stay) {
     cluster.view.rule_count = 2;
     cluster.rules[1] = cluster.rules[0];
