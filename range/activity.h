@@ -1,10 +1,11 @@
-/* What a node has done of late, for the console: how many reads and writes, on which keys, and
- * which writes were slow. Workers note it; whoever takes it gets what came since the last taking.
+/* What a node has done of late, for the console: how many reads, writes and conflicts, on which
+ * keys, and which writes were slow. Workers note it; whoever takes it gets what came since the last
+ * taking.
  *
  * Keys are sampled. Each operation draws a number and is kept when that is below a threshold, which
  * is halved whenever the samples are too many. So all operations have the same chance, and nearly
- * all cost one multiplication. A sample is the key's group (split_point.c). That may be
- * the whole key, so only who may read it is shown it (docs/security.md). */
+ * all cost one multiplication. A sample is the beginning of a key, or all of it, so only who may
+ * read it is shown it (docs/security.md). */
 #ifndef FLOTILLA_RANGE_ACTIVITY_H
 #define FLOTILLA_RANGE_ACTIVITY_H
 
@@ -18,8 +19,12 @@ struct range_store;
 #define RANGE_SLOW_WRITES_MAX 16u    /* of a worker and of a node; more are only in the log */
 #define RANGE_SLOW_KEY_BYTES_MAX 192u
 
-/* A write is a command at its leader, refused or not. A read is one key, or one scan. */
-enum range_operation { RANGE_WRITES, RANGE_READS, RANGE_OPERATIONS };
+/* All reserved keys count as one, which has so many bytes of their prefix. */
+#define RANGE_ACTIVITY_RESERVED_BYTES 63u
+
+/* A write is a command at its leader, refused or not. A read is one key, or one scan. A conflict is
+ * a write that was refused because a key had been written since its transaction's snapshot. */
+enum range_operation { RANGE_WRITES, RANGE_READS, RANGE_CONFLICTS, RANGE_OPERATIONS };
 
 /* As stages.c explains them, in their order. */
 #define RANGE_SLOW_STAGES 7u

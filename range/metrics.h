@@ -26,6 +26,8 @@
     X(range_refused_not_leader_total, COUNTER, "requests",                                         \
       "requests refused because this replica is not the leader")                                   \
     X(range_refused_locked_total, COUNTER, "requests", "requests sent back because of a lock")     \
+    X(range_conflicts_total, COUNTER, "conflicts",                                                 \
+      "commits refused because a key was written after their snapshot; see `admin contention`")    \
     X(range_lock_waits_total, COUNTER, "waits", "times that a request waited for a lock")          \
     X(range_reads_from_locks_total, COUNTER, "reads", "reads served from the locks of a commit")   \
     X(range_update_claims, GAUGE, "claims", "locks for update that are held or waited for")        \

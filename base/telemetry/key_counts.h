@@ -9,7 +9,7 @@
 #include "base/slice.h"
 
 /* Longer keys are cut, and count as their prefix. */
-#define KEY_COUNT_BYTES_MAX 63u
+#define KEY_COUNT_BYTES_MAX 119u
 
 struct key_count {
     float count; /* of the key, and of the neighbours that were joined with it */

@@ -1,14 +1,17 @@
-/* `flotilla admin contention`: who waits for whose lock, on all nodes.
+/* `flotilla admin contention`: who waits for whose lock, on all nodes, and which keys have
+ * conflicts.
  *
  * JSON: waits: [{node, range, key, kind (read, write, transaction), waiter (null: no transaction),
  *                holder, anchor, in_interval, waited_ms, waiter_client, holder_client}],
- *       blockers (rpc/node/blockers.h) */
+ *       blockers (rpc/node/blockers.h), conflicts (admin_hot.h; absent if placement does not
+ * answer) */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/memory.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/admin_hot.h"
 #include "cmd/commands.h"
 #include "program/common.h"
 #include "rpc/node/blockers.h"
@@ -35,8 +38,10 @@ static const struct config_option option_list[] = {
 static const struct config_table contention_table = {
     .command = "admin contention",
     .synopsis = "Shows the blocking transaction at the head of each chain of lock waits, its "
-                "client, and the command that ends it. Then lists the requests that are waiting. "
-                "Keys that you may not read are redacted. Exits with 0 only if every node answers.",
+                "client, and the command that ends it. Then lists the requests that are waiting, "
+                "and the keys with the most conflicts of transactions in the last 30 seconds. "
+                "Keys that you may not read are redacted or left out. Exits with 0 only if every "
+                "node answers.",
     .examples = "  flotilla admin contention\n"
                 "  flotilla admin contention --json\n",
     TABLE_OPTIONS(option_list),
@@ -55,8 +60,8 @@ struct contention {
     size_t count, answered;
     bool over, is_denied;
     int exit_code;
-    struct buf text;
-    cJSON *waits;
+    struct buf text, conflicts;
+    cJSON *json, *waits;
     struct rpc_blockers blockers;
 };
 
@@ -116,6 +121,14 @@ static void map_came(void *ctx, enum status status, struct slice text,
     }
 }
 
+static void ask_conflicts(struct contention *command) {
+    struct top_asker console;
+    top_asker_init(&console, command->asker.loop, command->options.placement,
+                   command->options.timeout_ms);
+    admin_hot_report_conflicts(&console, &command->conflicts, command->json);
+    top_asker_done(&console);
+}
+
 static void ask_all(struct contention *command) {
     const struct contention_options *options = &command->options;
     struct admin_asker *asker = &command->asker;
@@ -123,6 +136,7 @@ static void ask_all(struct contention *command) {
                          options->timeout_ms)) {
         placement_client_all_ranges(asker->client, map_came, command);
         rpc_loop_wait(asker->loop, &command->over);
+        if (command->count > 0 && !command->is_denied) ask_conflicts(command);
     } else {
         command->exit_code = CMD_USAGE;
     }
@@ -144,7 +158,7 @@ static int run_contention(const struct command_args *args) {
     struct contention command = {0};
     int loaded = common_load(&contention_table, args, &command.options, &command.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
-    cJSON *json = json_object();
+    cJSON *json = command.json = json_object();
     command.waits = json_add_array(json, "waits");
     ask_all(&command);
     rpc_blockers_find(&command.blockers);
@@ -157,16 +171,18 @@ static int run_contention(const struct command_args *args) {
             print(&command);
         else if (command.exit_code == CMD_OK)
             printf("no request is waiting for a lock\n");
+        printf("%s", buf_text(&command.conflicts));
     }
     rpc_blockers_done(&command.blockers);
     buf_done(&command.text);
+    buf_done(&command.conflicts);
     config_free_values(&contention_table, &command.options);
     return command.exit_code;
 }
 
 const struct command command_admin_contention = {
     .name = "contention",
-    .help = "show lock waits, and the transactions that cause them",
+    .help = "show lock waits, who causes them, and keys with conflicts",
     .run = run_contention,
     .table = &contention_table,
 };

@@ -116,7 +116,7 @@ static const struct placement_field key_fields[] = {
     {PLACEMENT_VALUE(struct top_key, key)},         {PLACEMENT_VALUE(struct top_key, operations)},
     {PLACEMENT_VALUE(struct top_key, range)},       {PLACEMENT_VALUE(struct top_key, ranges)},
     {PLACEMENT_VALUE(struct top_key, leader_node)}, {PLACEMENT_VALUE(struct top_key, leader_name)},
-    {PLACEMENT_VALUE(struct top_key, isolated)},
+    {PLACEMENT_VALUE(struct top_key, isolated)},    {PLACEMENT_VALUE(struct top_key, rest)},
 };
 static const struct placement_shape key_shape = PLACEMENT_SHAPE(struct top_key, key_fields);
 
@@ -137,11 +137,26 @@ static const struct placement_field heat_map_fields[] = {
 const struct placement_shape top_heat_map_shape =
     PLACEMENT_SHAPE(struct top_heat_map, heat_map_fields);
 
+static const struct placement_field blocker_fields[] = {
+    {PLACEMENT_VALUE(struct top_blocker, key)},
+    {PLACEMENT_VALUE(struct top_blocker, waiting)},
+};
+static const struct placement_shape blocker_shape =
+    PLACEMENT_SHAPE(struct top_blocker, blocker_fields);
+
+static const struct placement_field contention_fields[] = {
+    {PLACEMENT_LIST(struct top_contention, blockers, blocker_count, blocker_shape)},
+    {PLACEMENT_OBJECT(struct top_contention, conflicts, top_heat_map_shape)},
+};
+const struct placement_shape top_contention_shape =
+    PLACEMENT_SHAPE(struct top_contention, contention_fields);
+
 static const struct placement_field figures_fields[] = {
     {PLACEMENT_OBJECT(struct top_figures, overview, overview_shape)},
     {PLACEMENT_OBJECT(struct top_figures, nodes, nodes_shape)},
     {PLACEMENT_OBJECT(struct top_figures, ranges, ranges_shape)},
     {PLACEMENT_OBJECT(struct top_figures, heat_map, top_heat_map_shape)},
+    {PLACEMENT_OBJECT(struct top_figures, contention, top_contention_shape)},
 };
 const struct placement_shape top_figures_shape =
     PLACEMENT_SHAPE(struct top_figures, figures_fields);

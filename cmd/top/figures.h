@@ -87,7 +87,7 @@ struct top_key {
     struct placement_figure range;
     uint64_t ranges, leader_node;
     const char *leader_name;
-    bool isolated;
+    bool isolated, rest;
 };
 
 struct top_column {
@@ -104,14 +104,27 @@ struct top_heat_map {
     size_t column_count;
 };
 
+struct top_blocker {
+    const char *key;
+    uint64_t waiting;
+};
+
+struct top_contention {
+    bool known;
+    const struct top_blocker *blockers;
+    size_t blocker_count;
+    struct top_heat_map conflicts;
+};
+
 /* Only the overview is known while no member of placement leads. */
 struct top_figures {
     struct top_overview overview;
     struct top_nodes nodes;
     struct top_ranges ranges;
     struct top_heat_map heat_map;
+    struct top_contention contention;
 };
 
-extern const struct placement_shape top_figures_shape, top_heat_map_shape;
+extern const struct placement_shape top_figures_shape, top_heat_map_shape, top_contention_shape;
 
 #endif

@@ -7,6 +7,16 @@
 
 #define SECONDS "30"
 
+static const struct {
+    const char *figure, *keys;
+} headings[] = {
+    [TOP_WRITES] = {"WRITES/S", "MOST WRITTEN KEYS"},
+    [TOP_READS] = {"READS/S", "MOST READ KEYS"},
+    [TOP_CONFLICTS] = {"COUNT", "MOST CONFLICTS ON KEYS"},
+};
+
+const struct rpc_console_query top_contention_query = {"contention", 1, {{"limit", "1"}}};
+
 struct rpc_console_query top_keys_query(const char *kind) {
     return (struct rpc_console_query){
         "heat-map", 3, {{"seconds", SECONDS}, {"rows", "32"}, {"kind", kind}}};
@@ -44,15 +54,23 @@ static int leader_columns(const struct top_heat_map *heat_map, size_t shown) {
     return (int)columns;
 }
 
-static void print_place(const struct top_heat_map *heat_map, const struct top_key *key,
-                        int leader_width, struct buf *out) {
+/* Conflicts may be too few for a rate. */
+static void print_figure(const struct top_heat_map *heat_map, const struct top_key *key,
+                         enum top_counted counted, struct buf *out) {
     const double per_s = top_key_per_s(heat_map, key);
+    if (counted == TOP_CONFLICTS)
+        buf_printf(out, "%8" PRIu64 " ", key->operations);
+    else
+        buf_printf(out, "%8.*f ", per_s < 9.95, per_s);
+}
+
+static void print_place(const struct top_key *key, int leader_width, struct buf *out) {
     struct buf text = {0};
     if (key->range.known)
         buf_printf(&text, "%" PRIu64, key->range.value);
     else
         buf_printf(&text, "-");
-    buf_printf(out, "%8.*f %6s ", per_s < 9.95, per_s, buf_text(&text));
+    buf_printf(out, "%6s ", buf_text(&text));
     buf_clear(&text);
     buf_printf(&text, "%-*s ", leader_width, leader_of(key).text);
     top_append_text(out, buf_text(&text));
@@ -66,10 +84,10 @@ void top_print_keys(const struct top_heat_map *heat_map, struct top_key_list lis
     const int columns = leader_columns(heat_map, shown);
     struct buf heading = {0};
     buf_printf(&heading, "SHARE ");
-    if (!list.brief)
-        buf_printf(&heading, "%8s  RANGE %-*s ", list.reads ? "READS/S" : "WRITES/S", columns,
-                   "LEADER");
-    buf_printf(&heading, "MOST %s KEYS%s, LAST %" PRIu64 " S", list.reads ? "READ" : "WRITTEN",
+    const bool has_figure = !list.brief || list.counted == TOP_CONFLICTS;
+    if (has_figure) buf_printf(&heading, "%8s ", headings[list.counted].figure);
+    if (!list.brief) buf_printf(&heading, " RANGE %-*s ", columns, "LEADER");
+    buf_printf(&heading, "%s%s, LAST %" PRIu64 " S", headings[list.counted].keys,
                heat_map->restricted ? " THAT YOU MAY READ" : "",
                (top_keys_coverage(heat_map).ms + 500) / 1000);
     top_print_heading(out, list.colour, buf_text(&heading));
@@ -77,8 +95,10 @@ void top_print_keys(const struct top_heat_map *heat_map, struct top_key_list lis
     for (size_t i = 0; i < shown; i++) {
         const struct top_key *key = &heat_map->hottest[i];
         buf_printf(out, "%4.0f%% ", 100 * top_key_share(heat_map, key));
-        if (!list.brief) print_place(heat_map, key, columns, out);
+        if (has_figure) print_figure(heat_map, key, list.counted, out);
+        if (!list.brief) print_place(key, columns, out);
         top_append_key(out, key->key[0] ? key->key : "(the start of all keys)");
+        if (key->rest) buf_printf(out, " (its other keys)");
         if (!list.brief && key->isolated) buf_printf(out, " (isolated)");
         if (!list.brief && key->ranges > 1)
             buf_printf(out, " (the busiest of its %" PRIu64 " ranges)", key->ranges);

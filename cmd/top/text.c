@@ -5,9 +5,9 @@
 
 #include "base/hex.h"
 #include "base/printable.h"
-#include "base/telemetry/key_counts.h"
 #include "base/tuple.h"
 #include "layers/console/parameters.h"
+#include "range/activity.h"
 #include "range/protocol/key_group.h"
 
 #define WIDEST_COLUMNS 2u
@@ -35,7 +35,7 @@ static bool is_reserved(const char *escaped) {
     size_t count = 0;
     for (; strncmp(escaped, byte, strlen(byte)) == 0; escaped += strlen(byte))
         count++;
-    return count >= KEY_COUNT_BYTES_MAX;
+    return count >= RANGE_ACTIVITY_RESERVED_BYTES;
 }
 
 bool top_append_tuple(struct buf *out, const char *escaped) {
@@ -46,11 +46,21 @@ bool top_append_tuple(struct buf *out, const char *escaped) {
     return is_tuple;
 }
 
+/* A key that fills a sample may have been cut, even between two elements. */
+static bool is_whole_tuple(struct slice key) {
+    struct tuple_reader reader = {.rest = key};
+    struct tuple_element element;
+    while (tuple_next(&reader, &element)) {
+    }
+    return reader.rest.len == 0 && reader.depth == 0 && key.len < KEY_COUNT_BYTES_MAX;
+}
+
 bool top_append_quotable_group(struct buf *out, const char *escaped) {
     struct buf key = {0};
     const size_t start = out->len;
     bool is_quotable = console_unescape(escaped, &key) && key.len > 0 &&
-                       range_key_tuple_group_len(slice_from_buf(&key)) == key.len;
+                       range_key_tuple_group_len(slice_from_buf(&key)) > 0 &&
+                       is_whole_tuple(slice_from_buf(&key));
     if (is_quotable) tuple_format(out, slice_from_buf(&key));
     buf_done(&key);
     for (size_t i = start; is_quotable && i < out->len; i++)

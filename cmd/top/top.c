@@ -1,7 +1,7 @@
 /* `flotilla top`: the console's figures in a terminal. It asks the same views, over gRPC.
  *
- * In JSON: {overview, nodes, ranges, heat_map}, each as docs/reference/console-api.md has it. Only
- * the first is there while no member of placement leads. */
+ * In JSON: {overview, nodes, ranges, heat_map, contention}, each as docs/reference/console-api.md
+ * has it. Only the first is there while no member of placement leads. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -45,7 +45,8 @@ static const struct config_option option_list[] = {
 static const struct config_table top_table = {
     .command = "top",
     .synopsis = "Shows a live view of the cluster's health, rates and write latency, its nodes, "
-                "the most written keys and the hottest ranges. Press q or Ctrl-C to exit. It needs "
+                "the most written keys, those with lock waits or conflicts, and the hottest "
+                "ranges. Press q or Ctrl-C to exit. It needs "
                 "the monitor permission, and shows only keys that you may read.",
     .examples = "  flotilla top\n"
                 "  flotilla top --placement 127.0.0.1:7001 --once\n"
@@ -119,7 +120,8 @@ static bool ask_member(struct top *top, struct answers *answers) {
     decode(answers);
     if (!answers->figures.overview.member_leads) return true;
     if (!ask(top, &nodes, "nodes", answers) || !ask(top, &ranges, "ranges", answers) ||
-        !ask(top, &heat_map, "heat_map", answers))
+        !ask(top, &heat_map, "heat_map", answers) ||
+        !ask(top, &top_contention_query, "contention", answers))
         return false;
     decode(answers);
     return true;

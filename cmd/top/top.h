@@ -35,7 +35,8 @@ char screen_key(const struct screen *screen);
 void top_append_text(struct buf *out, const char *escaped);
 /* Appends such an escaped key as ("issuer", 17). False: it is no tuple, and nothing is added. */
 bool top_append_tuple(struct buf *out, const char *escaped);
-/* The same, but only for a whole group of tuples, in ASCII, that a shell takes in single quotes. */
+/* The same, but only for a whole tuple of two elements or more, in ASCII, that a shell takes in
+ * single quotes. */
 bool top_append_quotable_group(struct buf *out, const char *escaped);
 /* Appends a key as a tuple or as text. The cluster's reserved keys are described in words. */
 void top_append_key(struct buf *out, const char *escaped);
@@ -49,6 +50,9 @@ size_t top_fitting_bytes(struct slice line, uint32_t columns);
 /* The question that a top_heat_map answers. `kind`: "writes" or "reads"; static. */
 struct rpc_console_query top_keys_query(const char *kind);
 
+/* The question that a top_contention answers. */
+extern const struct rpc_console_query top_contention_query;
+
 struct top_coverage {
     uint64_t ms;            /* in which placement's leader has asked the nodes */
     uint64_t nodes_missing; /* the most that did not answer at one time */
@@ -61,7 +65,7 @@ double top_key_share(const struct top_heat_map *heat_map, const struct top_key *
 struct top_key_list {
     bool brief; /* only the share and the key, in the lines that scripts read from `top --once` */
     uint32_t keys_max;
-    bool reads; /* the heat map is of reads */
+    enum top_counted { TOP_WRITES, TOP_READS, TOP_CONFLICTS } counted; /* by the heat map */
     bool colour;
 };
 

@@ -291,6 +291,19 @@ static void print_ranges(const struct frame *frame, const struct top_ranges *ans
     }
 }
 
+static void print_contention(const struct frame *frame, const struct top_contention *contention) {
+    const bool colour = frame->style.colour;
+    if (contention->blocker_count > 0) top_print_heading(frame->out, colour, "WAITS LOCKED KEYS");
+    for (size_t i = 0; i < contention->blocker_count && i < KEYS_SHOWN; i++) {
+        buf_printf(frame->out, "%5" PRIu64 " ", contention->blockers[i].waiting);
+        top_append_key(frame->out, contention->blockers[i].key);
+        buf_printf(frame->out, "\n");
+    }
+    const struct top_key_list list = {
+        .keys_max = KEYS_SHOWN, .brief = true, .counted = TOP_CONFLICTS, .colour = colour};
+    top_print_keys(&contention->conflicts, list, frame->out);
+}
+
 void top_print_frame(const struct top_figures *figures, struct top_style style, struct buf *out) {
     const struct frame frame = {out, style, &figures->overview};
     print_overview(&frame, &figures->overview);
@@ -298,5 +311,6 @@ void top_print_frame(const struct top_figures *figures, struct top_style style, 
     top_print_keys(
         &figures->heat_map,
         (struct top_key_list){.keys_max = KEYS_SHOWN, .brief = true, .colour = style.colour}, out);
+    print_contention(&frame, &figures->contention);
     if (figures->ranges.known) print_ranges(&frame, &figures->ranges);
 }

@@ -60,7 +60,9 @@ static void push(struct console_history *history, uint32_t level, struct console
     struct console_tier *tier = &history->tiers[level];
     struct console_column *slot = &tier->ring[tier->count++ % CONSOLE_TIER_COLUMNS];
     for (int kind = 0; kind < RANGE_OPERATIONS; kind++)
-        key_counts_shrink(&column->keys[kind], CONSOLE_COLUMN_KEYS_MAX);
+        key_counts_shrink(&column->keys[kind], kind == RANGE_CONFLICTS
+                                                   ? CONSOLE_COLUMN_CONFLICTS_MAX
+                                                   : CONSOLE_COLUMN_KEYS_MAX);
     console_node_samples_join(&column->nodes);
     console_column_done(slot);
     *slot = *column;

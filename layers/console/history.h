@@ -23,7 +23,8 @@
 
 #define CONSOLE_TIERS 4u
 #define CONSOLE_TIER_COLUMNS 128u
-#define CONSOLE_COLUMN_KEYS_MAX 256u /* for each kind; so all keys take 19 MB at most */
+#define CONSOLE_COLUMN_KEYS_MAX 256u     /* of reads, and of writes */
+#define CONSOLE_COLUMN_CONFLICTS_MAX 64u /* so all keys take 38 MB at most */
 /* Those of one tier, and the newer ones that are not part of it yet. */
 #define CONSOLE_SELECTED_MAX (CONSOLE_TIER_COLUMNS + 32u)
 
@@ -69,6 +70,14 @@ void console_history_select(const struct console_history *history, struct consol
 uint64_t console_latency_quantile(const uint64_t buckets[METRIC_HISTOGRAM_BUCKETS],
                                   double quantile);
 
+/* labels.c: the prefix that each key counts under. It is the key's group, unless the key itself or
+ * a longer prefix stands out from its siblings. */
+
+/* `keys` are sorted. `ret_lens` gets the length of each one's label. */
+void console_label_keys(const struct key_counts *keys, uint8_t *ret_lens);
+/* Whether longer keys that begin with this label may count under it. */
+bool console_label_is_prefix(struct slice label);
+
 /* heat_map.c: columns of the history as a heat map: the keys that were used, in rows of equally
  * many. A key that is much hotter than the others has a row of its own. Unless the ranges are
  * many, no row crosses from one range into the next. */
@@ -91,5 +100,8 @@ struct console_heat_query {
  * keys of all columns: 41,000 at most. */
 void console_heat_map(const struct console_selection *selection,
                       const struct console_heat_query *query, cJSON *object);
+/* Adds only restricted, operations, hottest and the times of the columns. */
+void console_hottest_keys(const struct console_selection *selection,
+                          const struct console_heat_query *query, cJSON *object);
 
 #endif

@@ -10,6 +10,7 @@ console_sources = files(
   'heat_map.c',
   'history.c',
   'http.c',
+  'labels.c',
   'leases.c',
   'node_history.c',
   'parameters.c',

@@ -11,6 +11,7 @@
 #define SEGMENTS_MAX 256u
 #define PERIOD_S_DEFAULT 120u
 #define PERIOD_S_MAX 86400u
+#define CONFLICTS_PERIOD_MS 30000u
 
 #define PAGED "offset", "limit"
 #define CURSORED "cursor", "limit"
@@ -202,9 +203,25 @@ static void answer_heat_map(struct console_call *call) {
 
 /* ---- lists ---- */
 
+static void add_conflicts(const struct console_call *call, cJSON *object) {
+    const struct console_heat_query query = {.viewer = call->viewer,
+                                             .kind = RANGE_CONFLICTS,
+                                             .wall_offset_ms = call->wall_offset_ms,
+                                             .locate = locate,
+                                             .ctx = call->collector->driver};
+    const uint64_t now_ms = call->now_us / 1000;
+    const struct console_period period = {
+        now_ms > CONFLICTS_PERIOD_MS ? now_ms - CONFLICTS_PERIOD_MS : 0, now_ms};
+    struct console_selection selection;
+    console_history_select(&call->collector->history, period, &selection);
+    console_hottest_keys(&selection, &query, object);
+}
+
 static void answer_contention(struct console_call *call) {
     struct placement_page page = page_of(call);
-    if (is_sound(call)) console_add_contention(call->collector, &call->viewer, page, call->json);
+    if (!is_sound(call)) return;
+    console_add_contention(call->collector, &call->viewer, page, call->json);
+    add_conflicts(call, json_add_object(call->json, "conflicts"));
 }
 
 static void answer_leases(struct console_call *call) {

@@ -43,3 +43,14 @@ struct slice range_key_group(struct slice key) {
     const size_t len = range_key_group_len(key);
     return len > 0 ? slice_make(key.data, len) : key;
 }
+
+size_t range_key_level_end(struct slice key, size_t len) {
+    if (len >= key.len) return key.len;
+    const struct slice rest = slice_make(key.data + len, key.len - len);
+    if (range_key_tuple_group_len(key) > 0) {
+        const size_t element_len = tuple_prefix_len(rest, 1);
+        return element_len > 0 ? len + element_len : key.len;
+    }
+    const uint8_t *slash = memchr(rest.data, '/', rest.len);
+    return slash ? (size_t)(slash - key.data) + 1 : key.len;
+}

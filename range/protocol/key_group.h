@@ -21,8 +21,11 @@ struct slice range_key_group(struct slice key);
 size_t range_key_group_len(struct slice key);
 /* The same, but 0 unless the group is that of a tuple. */
 size_t range_key_tuple_group_len(struct slice key);
-/* What the heat map counts a key under: its group, but also of a key that begins with a slash,
+/* What the heat map counts a cold key under: its group, but also of a key that begins with a slash,
  * nothing behind its second one. */
 struct slice range_key_label(struct slice key);
+/* Behind its label, a key goes on in levels: the elements of a tuple, or the parts of a path, each
+ * with its slash. Returns where the level ends that begins at `len`, or else the key's length. */
+size_t range_key_level_end(struct slice key, size_t len);
 
 #endif

@@ -38,12 +38,6 @@ static inline bool range_activity_count(struct range_worker_activity *activity,
     return sampler->draw <= atomic_load_explicit(&sampler->threshold, memory_order_relaxed);
 }
 
-/* Which of its `count` keys the write that was just counted is told by. */
-static inline uint32_t range_activity_pick(const struct range_worker_activity *activity,
-                                           uint32_t count) {
-    return (uint16_t)(activity->samplers[RANGE_WRITES].draw >> 16) % count;
-}
-
 /* ---- heat.c ---- */
 
 /* A busy range samples one key for so many operations. */

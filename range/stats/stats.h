@@ -16,6 +16,9 @@ void range_activity_sample(struct range_worker_activity *activity, enum range_op
                            struct slice key);
 
 void range_activity_read(struct range_worker *worker, struct slice key);
+/* A leader has applied the command. Counts it, and its conflicts. */
+void range_activity_write(struct range_worker *worker, const struct txn_command *command,
+                          const struct txn_outcome *outcome);
 
 /* ---- heat.c ---- */
 

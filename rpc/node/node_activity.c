@@ -89,6 +89,7 @@ static void reply(struct rpc_node *node, struct rpc_call *call, struct arena *ar
     add_process(node, arena, &response);
     response.writes = load_to_proto(arena, &activity, RANGE_WRITES);
     response.reads = load_to_proto(arena, &activity, RANGE_READS);
+    response.conflicts = load_to_proto(arena, &activity, RANGE_CONFLICTS);
     for (uint32_t i = 0; i < activity.slow_count; i++)
         slow[i] = slow_to_proto(arena, &activity.slow[i]);
     response.n_slow_writes = activity.slow_count;
@@ -178,6 +179,7 @@ static void activity_from_proto(const Flotilla__V1__TakeActivityResponse *from,
         into->write_latency[i] = from->write_latency[i];
     load_from_proto(from->writes, RANGE_WRITES, &into->store);
     load_from_proto(from->reads, RANGE_READS, &into->store);
+    load_from_proto(from->conflicts, RANGE_CONFLICTS, &into->store);
     for (size_t i = 0; i < from->n_slow_writes && i < RANGE_SLOW_WRITES_MAX; i++)
         into->store.slow[into->store.slow_count++] = slow_from_proto(from->slow_writes[i]);
     if (from->client_writes)

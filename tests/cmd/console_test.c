@@ -170,8 +170,9 @@ Test(console, a_row_lies_in_one_range_unless_the_ranges_are_many) {
 }
 
 Test(console, only_a_group_or_a_cut_key_stands_for_longer_keys) {
-    const char *const keys[] = {
-        "a/b/", "c123456789012345678901234567890123456789012345678901234567890123", "e/f", "g/"};
+    char cut[KEY_COUNT_BYTES_MAX + 2] = {0};
+    memset(cut, 'c', KEY_COUNT_BYTES_MAX + 1);
+    const char *const keys[] = {"a/b/", cut, "e/f", "g/"};
     struct console_column column = {.end_ms = 1000};
     for (uint32_t i = 0; i < 4; i++)
         add_writes(&column, keys[i], (float)(10 - i));
@@ -180,6 +181,76 @@ Test(console, only_a_group_or_a_cut_key_stands_for_longer_keys) {
     for (int i = 0; i < 4; i++)
         cr_assert_eq(admin_number(cJSON_GetArrayItem(admin_item(map, "hottest"), i), "ranges"),
                      i < 2 ? 2 : 1, "%s", keys[i]);
+    cJSON_Delete(map);
+}
+
+/* The rows `hot` and `hot + 1` get so many writes a second, and 2,000 other rows get one each. A
+ * row's writes go to its `fields` in turn; with none, the row is a key. */
+static void add_table(const char *table, uint32_t fields, float first, float second) {
+    const uint32_t hot = 777;
+    for (uint32_t at = 0; at < 10; at++) {
+        struct console_column column = {.begin_ms = 1000 * at, .end_ms = 1000 * (at + 1)};
+        for (uint32_t row = 0; row < 2002; row++) {
+            const bool is_hot = row == hot || row == hot + 1;
+            const float writes = row == hot ? first : row == hot + 1 ? second : 1;
+            const uint32_t count = is_hot && fields > 0 ? fields : 1;
+            for (uint32_t i = 0; i < count; i++) {
+                char key[KEY_COUNT_BYTES_MAX];
+                snprintf(key, sizeof(key), fields > 0 ? "%s%u/f%u" : "%s%u", table, row, i);
+                add_writes(&column, key, writes / (float)count);
+            }
+        }
+        console_history_add_take(history, &column);
+    }
+}
+
+static void expect_hottest(const cJSON *map, int rank, const char *key, bool is_rest,
+                           double share) {
+    const cJSON *one = cJSON_GetArrayItem(admin_item(map, "hottest"), rank), *column;
+    const double all = (double)admin_number(map, "operations");
+    uint64_t in_row = 0;
+    cr_assert_str_eq(admin_text(one, "key"), key);
+    cr_assert_eq(cJSON_IsTrue(admin_item(one, "rest")) != 0, is_rest);
+    cr_assert_float_eq((double)admin_number(one, "operations") / all, share, 0.02);
+    cJSON_ArrayForEach(column, admin_item(map, "columns")) in_row +=
+        cell(column, admin_number(one, "row"));
+    cr_assert_float_eq((double)in_row / all, share, 0.02);
+}
+
+Test(console, a_hot_row_is_named_at_any_depth_and_its_even_fields_are_not) {
+#define TABLE "/tenants/123e4567-e89b-12d3-a456-426614174000/volumes/home/inodes/"
+    add_table(TABLE, 8, 3000, 1);
+    cJSON *map = heat_map("", "");
+    expect_hottest(map, 0, TABLE "777/", false, 0.6);
+    expect_hottest(map, 1, TABLE, true, 0.4);
+    cr_assert_eq(cJSON_GetArraySize(admin_item(map, "hottest")), 2);
+    cJSON_Delete(map);
+#undef TABLE
+}
+
+Test(console, hot_keys_are_named_even_if_the_rest_of_their_table_has_more) {
+    add_table("fs/inode/", 0, 1200, 800);
+    cJSON *map = heat_map("", "");
+    expect_hottest(map, 0, "fs/inode/", true, 0.5);
+    expect_hottest(map, 1, "fs/inode/777", false, 0.3);
+    expect_hottest(map, 2, "fs/inode/778", false, 0.2);
+    cJSON_Delete(map);
+    map = heat_map("fs/inode/777", "fs/inode/777");
+    expect_hottest(map, 0, "fs/inode/777", false, 1);
+    cJSON_Delete(map);
+}
+
+Test(console, an_even_load_is_named_by_its_longest_prefix) {
+    add_table("app/eu/fs/inode/", 0, 1, 1);
+    cJSON *map = heat_map("", "");
+    expect_hottest(map, 0, "app/eu/fs/inode/", false, 1);
+    cJSON_Delete(map);
+}
+
+Test(console, an_issuer_with_one_folder_keeps_the_name_of_its_group) {
+    add_table("issuer/MUNI-77/bench/", 0, 1, 1);
+    cJSON *map = heat_map("", "");
+    expect_hottest(map, 0, "issuer/MUNI-77/", false, 1);
     cJSON_Delete(map);
 }
 

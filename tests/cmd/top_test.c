@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "cmd/top/top.h"
 #include "layers/console/cluster.h"
+#include "layers/console/contention.h"
 #include "placement/driver.h"
 #include "tests/placement/harness/group.h"
 #include "tests/placement/harness/shapes.h"
@@ -29,6 +30,7 @@ static void add_second_of_load(struct console_history *history, uint64_t now_ms)
     struct console_column column = {.begin_ms = now_ms - 1000, .end_ms = now_ms, .told_ms = 1000};
     struct key_count item = key_count_make(SLICE_LITERAL("m"), 100);
     key_counts_add(&column.keys[RANGE_WRITES], &item);
+    key_counts_add(&column.keys[RANGE_CONFLICTS], &item);
     column.operations[RANGE_WRITES] = 100;
     console_history_add_take(history, &column);
 }
@@ -43,6 +45,17 @@ static void add_heat_map(const struct console_collector *collector, cJSON *objec
         .viewer.user = ACCESS_ROOT, .rows_max = 32, .locate = locate, .ctx = collector->driver};
     console_history_select(&collector->history, (struct console_period){0, UINT64_MAX}, &selection);
     console_heat_map(&selection, &query, object);
+}
+
+static void add_contention(const struct console_collector *collector, cJSON *object) {
+    static struct console_selection selection;
+    const struct console_heat_query query = {.viewer.user = ACCESS_ROOT,
+                                             .kind = RANGE_CONFLICTS,
+                                             .locate = locate,
+                                             .ctx = collector->driver};
+    console_history_select(&collector->history, (struct console_period){0, UINT64_MAX}, &selection);
+    console_add_contention(collector, &query.viewer, page, object);
+    console_hottest_keys(&selection, &query, json_add_object(object, "conflicts"));
 }
 
 Test(top, the_console_prints_every_name_that_is_decoded) {
@@ -71,9 +84,18 @@ Test(top, the_console_prints_every_name_that_is_decoded) {
     placement_inspect_ranges(collector->driver, &(struct placement_range_search){.page = page},
                              json_add_object(figures, "ranges"));
     add_heat_map(collector, json_add_object(figures, "heat_map"));
+    rpc_lock_waits_add(&node.waits,
+                       &(struct range_contention){.key = SLICE_LITERAL("m"),
+                                                  .waited_us = 5000000,
+                                                  .held_us = 5000000,
+                                                  .key_waiters = 1,
+                                                  .for_update = true,
+                                                  .holder = SLICE_LITERAL("sixteen bytes id")});
+    add_contention(collector, json_add_object(figures, "contention"));
     shape_expect_printed(&top_figures_shape, figures);
 
     cJSON_Delete(figures);
+    rpc_lock_waits_done(&node.waits);
     console_status_done(&status);
     console_history_done(&collector->history);
     idmap_remove(&collector->nodes, 1);

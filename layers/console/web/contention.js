@@ -1,4 +1,4 @@
-// Who waits for whose lock, as in `flotilla admin contention`.
+// Who waits for whose lock, and which keys have conflicts, as in `flotilla admin contention`.
 
 import { get } from "./api.js";
 import { h } from "./dom.js";
@@ -12,8 +12,11 @@ import { card, empty, key, nodeLink, PAGE, pager, rangeLink, table } from "./wid
  * @typedef {{node: number, range: number, key: string, kind: string, waiter: string | null,
  *   holder: string, anchor: string, waited_ms: number, waiter_client: Client | null,
  *   holder_client: Client | null}} Wait
+ * @typedef {{key: string, operations: number, range: number, leader_node: number}} ConflictKey
+ * @typedef {{operations: number, restricted: boolean, hottest: ConflictKey[],
+ *   columns: {begin_ms: number, end_ms: number, nodes_missing: number}[]}} Conflicts
  * @typedef {{blockers: Blocker[], waits: Wait[], total: number, waiting: number,
- *   nodes_missing: number}} Contention
+ *   nodes_missing: number, conflicts?: Conflicts}} Contention
  */
 
 /** @param {Client | null} who */
@@ -54,6 +57,27 @@ const COLUMNS = [
   { title: "Where", cell: (w) => [nodeLink(w.node), h("small", rangeLink(w.range))] },
 ];
 
+/** @param {Conflicts} conflicts */
+function conflictsCard({ operations, restricted, hottest, columns }) {
+  const ms = columns.reduce((sum, column) => sum + column.end_ms - column.begin_ms, 0);
+  const missing = Math.max(0, ...columns.map((column) => column.nodes_missing));
+  /** @type {{title: string, numeric?: boolean, cell: (one: ConflictKey) => unknown}[]} */
+  const cells = [
+    { title: "Key", cell: (c) => key(c.key, "first key") },
+    { title: "Conflicts", numeric: true, cell: (c) => h("strong", format.count(c.operations)) },
+    { title: "Share", numeric: true, cell: (c) => format.percent(c.operations / operations) },
+    {
+      title: "Where",
+      cell: (c) => [c.leader_node > 0 && nodeLink(c.leader_node), h("small", rangeLink(c.range))],
+    },
+  ];
+  return card(format.counted(operations, "conflict"),
+    [`In the last ${Math.round(ms / 1000)} s${restricted ? ", on keys that you may read" : ""}`,
+      missing > 0 && h("span.note.warn", `without ${format.counted(missing, "node")}`)],
+    hottest.length > 0 ? table("Keys with the most conflicts", cells, hottest)
+      : empty("No conflict was reported"));
+}
+
 export default {
   path: "contention",
   title: "Contention",
@@ -61,7 +85,7 @@ export default {
   /** @param {Record<string, string>} parameters */
   load: ({ offset }) => get("contention", { offset, limit: PAGE }),
   /** @param {Contention} answer */
-  render: ({ blockers = [], waits, total, waiting, nodes_missing: missing }) => [
+  render: ({ blockers = [], waits, total, waiting, nodes_missing: missing, conflicts }) => [
     blockers.length > 0 && card("In the way", "The holder at the head of each chain of waits",
       table("Blocking transactions", BLOCKER_COLUMNS, blockers)),
     card(format.counted(waiting, "waiting request"),
@@ -70,7 +94,9 @@ export default {
       total > 0 ? table("Waiting requests", COLUMNS, waits)
         : empty(missing > 0 ? "No wait was reported" : "No request is waiting for a lock"),
       pager(waits.length, total)),
+    conflicts && conflictsCard(conflicts),
     h("p.footnote", "Nodes are asked once a second, so shorter waits may be missed. Keys that you ",
-      "may not read are redacted."),
+      "may not read are redacted. In a conflict, a transaction has to run again because a key was ",
+      "written after it had read it."),
   ],
 };

@@ -171,10 +171,10 @@ const whereabouts = ({ range, ranges, leader_node: leader, isolated }) => range 
   rangeLink(range), ", ", leader ? ["led by ", nodeLink(leader)] : badge("bad", "No leader"),
   ranges > 1 && ` (the busiest of ${format.count(ranges)})`, isolated && ", isolated");
 
-const hottest = (map) => h("ol.hottest", map.hottest.map(({ key, operations, ...place }) =>
+const hottest = (map) => h("ol.hottest", map.hottest.map(({ key, operations, rest, ...place }) =>
   h("li",
     h("a", { href: linkTo("ranges", { search: typedKey(key) }), title: "Find its range" },
-      h("code.key", heatLabel(key) || "first key")),
+      h("code.key", heatLabel(key) || "first key"), rest && " (its other keys)"),
     h("span", format.percent(operations / map.operations)),
     meter(operations / map.hottest[0].operations),
     whereabouts(place))));
@@ -219,7 +219,7 @@ export default {
         card(`${format.sentence(kind)} by key`, scale(plot.layout), picture(plot, kind, redraw)),
         card("Hottest keys", `of ${format.rate(map.operations)} ${kind}`, hottest(map))),
       h("p.footnote", map.restricted && RESTRICTED,
-        "Keys are sampled, and count up to their second slash, or a tuple's second element. ",
+        "Keys are sampled. They count under their group, unless a key or a prefix stands out. ",
         "A line marks where a range begins; on the right are its id and its leader, as of now. ",
         "Hatched: nothing is known. Blue at the top: a node did not report."),
     ];

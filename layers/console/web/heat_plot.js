@@ -5,7 +5,7 @@ import { timeScale } from "./chart.js";
 import { h, percentOf } from "./dom.js";
 import { keyLabel } from "./tuples.js";
 
-// The heat map cuts keys at 63 bytes, so the cluster's own rows all count as this one key.
+// The cluster's own rows all count as this one key (range/activity.h).
 const ALL_RESERVED = "\\xff".repeat(63);
 // From no load to the most. Each is brighter than the one before, so it reads without colour too.
 const RAMP = [[13, 16, 38], [62, 26, 112], [148, 40, 116], [226, 84, 66], [250, 166, 44],

@@ -20,7 +20,7 @@ from browser import ENTER, ESCAPE, TAB, UP, Browser, need_browser
 from cluster import Cluster, Process, wait_until
 from http_port import LISTEN, get, port_of
 from lease_scene import lease_scene
-from lock_wait import lock_wait
+from lock_wait import conflict, lock_wait
 
 HOT_KEY = "issuer/MUNI-77/"
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -313,6 +313,16 @@ class Console(unittest.TestCase):
             click("Resume updates")
         browser.wait_text(".verdict h2", "The cluster is healthy")
         self.assertEqual(browser.texts("#notice"), [""])
+
+    def test_6_conflicts_are_shown_beside_waits(self):
+        show("contention")
+        browser.wait_text("main", "No conflict was reported")
+        for key in "office/Genève", "office/Genève", "office/" + MARKUP.replace(" ", "/"):
+            conflict(c.router_address, key)
+        with lock_wait(c.router_address, "office/Bern"):
+            browser.wait_text("[aria-label='Keys with the most conflicts']",
+                              r"(?s)office/Genève\s+2\s+67%\s+db\d.*office/<img\S+\s+1\s+33%")
+            browser.wait_text("main", r"(?s)1 waiting request.*office/Bern.*3 conflicts")
 
     def test_6_it_is_dark_when_the_system_or_the_reader_says_so(self):
         def is_dark():

@@ -25,7 +25,7 @@ from cluster import Cluster, run, wait_until
 from http_port import LISTEN, get
 from lease_scene import lease_scene
 from ledger_form import FORMS, tables_of
-from lock_wait import lock_wait
+from lock_wait import conflict, lock_wait
 
 try:
     import grpc
@@ -182,6 +182,12 @@ class Console(unittest.TestCase):
         key = r"\x00\xff\x5c\x22"
         wait_api("heat-map", lambda m: [(one["key"], one["operations"], one["row"]) for one in m["hottest"]] == [(key, 3, 0)],
                  kind="reads", first=key, last=key)
+
+    def test_2_the_key_of_a_conflict_is_named(self):
+        conflict(c.router_address, "a/read/key")
+        wait_api("contention", lambda answer: [
+            (one["key"], one["operations"]) for one in answer["conflicts"]["hottest"]
+        ] == [("a/read/key", 1)])
 
     def test_3_ranges_are_sorted_and_paged(self):
         every = wait_api("ranges", lambda r: r["total"] == 3)["ranges"]

@@ -15,6 +15,7 @@ import unittest
 import cluster
 from cluster import Cluster, wait_until
 from http_port import LISTEN, get
+from lock_wait import conflict
 
 cluster.need_binary()
 
@@ -60,10 +61,10 @@ class HotKeys(unittest.TestCase):
                   lambda keys: (keys["problem"], keys["writes"], keys["reads"]) == (None, [], []))
 
     def test_2_reads_are_counted_and_a_key_stays_text(self):
-        key = r"\x1b[2J/\x5c/"
+        key = r"k\x1b[2J/\x5c/x"
 
         def read():
-            code = cluster.run(["get", "\x1b[2J/\\/x", "--router", c.router_address])[0]
+            code = cluster.run(["get", "k\x1b[2J/\\/x", "--router", c.router_address])[0]
             self.assertEqual(code, 1)
             return True
         wait_keys("the read is seen",
@@ -148,6 +149,10 @@ class HotKeys(unittest.TestCase):
         keys = c.admin("hot", "--certs-dir", monitor)["keys"]
         self.assertEqual((keys["restricted"], keys["writes"], keys["reads"]), (True, [], []))
         self.assertIn("on keys that you may read", text("admin", "hot", "--certs-dir", monitor))
+        conflict(c.router_address, "secret")
+        wait_text("root sees the conflict", " secret\n", "admin", "contention")
+        for command in ["admin", "contention"], ["top"]:
+            self.assertNotIn("secret", text(*command, "--json", "--certs-dir", monitor))
 
     def test_6_a_prefix_in_two_ranges_says_so(self):
         c.admin("range", "split", "--key", HOT_KEY + "x")

@@ -1,4 +1,4 @@
-"""A request that waits for a lock, for tests of what shows contention."""
+"""A request that waits for a lock, and a conflict, for tests of what shows contention."""
 
 import contextlib
 import subprocess
@@ -32,3 +32,16 @@ def lock_wait(router_address, key):
     with contextlib.ExitStack() as waiter, locked(router_address, key):
         waiter.enter_context(ask_for_lock(router_address, key))
         yield
+
+
+def conflict(router_address: str, key: str) -> None:
+    """A transaction reads the key, which is then written, so its commit is refused."""
+    with subprocess.Popen([cluster.BIN, "txn", "--router", router_address, "--timeout-ms", "60000"],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          encoding="utf-8", env=cluster.environment()) as reader:
+        assert reader.stdout
+        print("get", key, file=reader.stdin, flush=True)
+        assert reader.stdout.readline().startswith(key)
+        assert cluster.run(["put", key, "rival", "--router", router_address])[0] == 0
+        answer = reader.communicate(f"put {key}-copy 1\ncommit\n")[0]
+        assert "conflict" in answer, answer

@@ -12,7 +12,7 @@ static void put(struct cluster *cluster, const char *name) {
     buf_done(&command);
 }
 
-Test(range_activity, a_write_counts_once_at_its_leader_by_its_group) {
+Test(range_activity, a_write_counts_once_at_its_leader) {
     struct cluster_config config = cluster_config_default(1);
     struct cluster *cluster = cluster_new(&config);
     uint64_t leader = cluster_wait_leader(cluster, 1);
@@ -26,11 +26,41 @@ Test(range_activity, a_write_counts_once_at_its_leader_by_its_group) {
         cr_assert_eq(activity.operations[RANGE_WRITES], node == leader ? 5 : 0);
         cr_assert_eq(keys->count, node == leader);
         if (node == leader)
-            cr_assert(slice_equal(key_count_key(keys->items), SLICE_LITERAL("r0001/group/")));
+            cr_assert(slice_equal(key_count_key(keys->items), SLICE_LITERAL("r0001/group/secret")));
         range_activity_done(&activity);
         range_store_take_activity(cluster_store(cluster, node), &activity);
         cr_assert_eq(activity.operations[RANGE_WRITES], 0, "it was taken");
     }
+    cluster_free(cluster);
+}
+
+static void expect_sampled_as(struct range_store *store, struct slice first, struct slice second,
+                              struct slice record) {
+    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = first}, {.kind = TXN_OP_PUT, .key = second}};
+    const struct txn_command command = {.op_count = 2, .ops = ops};
+    for (int i = 0; i < 100; i++)
+        range_activity_write(store->workers[0], &command, &(struct txn_outcome){0});
+    struct range_activity activity;
+    range_store_take_activity(store, &activity);
+    const struct key_counts *keys = &activity.keys[RANGE_WRITES];
+    cr_assert_eq(keys->count, record.len > 0 ? 1 : 2);
+    cr_assert(slice_equal(key_count_key(keys->items), record.len > 0 ? record : first));
+    range_activity_done(&activity);
+}
+
+Test(range_activity, fields_that_are_written_together_count_as_their_record_but_rows_do_not) {
+    struct cluster_config config = cluster_config_default(4);
+    struct cluster *cluster = cluster_new(&config);
+    struct range_store *store = cluster_store(cluster, 1);
+#define EXPECT(first, second, record) \
+    expect_sampled_as(store, SLICE_LITERAL(first), SLICE_LITERAL(second), SLICE_LITERAL(record))
+    EXPECT("issuer/A/exposure", "issuer/A/r17", "issuer/A/");
+    EXPECT("fs/inode/7/mode", "fs/inode/7/size", "fs/inode/7/");
+    EXPECT("\2i\0\2A\0\2sum\0", "\2i\0\2A\0\25\7", "\2i\0\2A\0");
+    EXPECT("fs/inode/7/size", "fs/inode/8/size", "");
+    EXPECT("\2fs\0\2inode\0\25\7", "\2fs\0\2inode\0\25\10", "");
+    EXPECT("issuer/A/exposure", "party/B/exposure", "");
+#undef EXPECT
     cluster_free(cluster);
 }
 
