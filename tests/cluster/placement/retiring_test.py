@@ -96,7 +96,8 @@ class Retiring(unittest.TestCase):
         for refusal in (self.refusal("decommission", 2),
                         self.admin("node", "forget", 2, "--yes", code=1)):
             self.assertRegex(refusal, rf"start the missing nodes \({c.word(2)}(: \S+)?, 4\); ")
-            self.assertIn(recovery, refusal)
+            # An answer about one node has no other's name.
+            self.assertIn(recovery.replace(f" {c.word(4)}`", " 4`"), refusal)
         self.follow(advice, "--yes")
         self.assertIn("kept", run(["get", "key", *router])[1])
         self.add_node()
