@@ -1,7 +1,8 @@
 # Three placement members and three nodes, with TLS and a backup. See docs/containers.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-sortOptions: {order: fifo} # the guard comes first, and the nodes last
+# The guard must come first, and the nodes last. kubectl warns that this overrides its own order.
+sortOptions: {order: fifo}
 resources:
   - guard.yaml
   - placement.yaml
