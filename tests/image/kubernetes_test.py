@@ -120,7 +120,7 @@ def the_first_member_creates_no_second_cluster(pods):
     for name in MEMBERS:
         pods.delete(name)
     pods.lose_volume("placement-0")
-    pods.start("placement-0").wait_for_log(WAITING)
+    pods.start("placement-0").wait_for_log("placement_waiting")  # now it handles SIGTERM
     pods["placement-0"].run("touch", "create-cluster")
     pods.delete("placement-0")
     for name in MEMBERS:
