@@ -217,6 +217,7 @@ static void add_hottest(const struct heat_map *map, cJSON *list) {
         json_add_u64(object, "leader_node", whereabouts->leader_node);
         json_add_escaped_or_null(object, "leader_name", whereabouts->leader_name);
         json_add_bool(object, "isolated", whereabouts->isolated);
+        json_add_bool(object, "dedicated", whereabouts->dedicated);
     }
 }
 

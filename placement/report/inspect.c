@@ -7,6 +7,7 @@
 #include "placement/driver.h"
 #include "placement/report/admin_ranges.h"
 #include "placement/report/bounds.h"
+#include "placement/report/isolated.h"
 #include "placement/service/node_names.h"
 
 /* What the map shows of a key, and what a search reads of it: users choose how long keys are. */
@@ -277,6 +278,7 @@ struct placement_whereabouts placement_inspect_keys(const struct placement_drive
     }
     if (!busiest) return (struct placement_whereabouts){0};
     found.isolated = placement_isolations_number(&driver->state.options.isolations, key) > 0;
+    found.dedicated = placement_is_dedicated(driver, key);
     found.range_id = busiest->by_id.id;
     found.leader_node = is_led(driver, busiest) ? busiest->leader_node : 0;
     found.leader_name = placement_given_name(&driver->state, found.leader_node);

@@ -71,6 +71,7 @@ struct placement_whereabouts {
     uint64_t leader_node;     /* of that range; 0: none is known to be alive */
     struct slice leader_name; /* empty: it has none; borrowed until the driver's next turn */
     bool isolated;            /* the first key has a prefix that a person has isolated */
+    bool dedicated;           /* and that prefix has a node to itself now */
 };
 
 /* Of one key, or of all that begin with it. Walks only their ranges. */

@@ -32,6 +32,11 @@ static bool is_done(const struct placement_driver *driver, uint32_t at) {
            is_split_off(driver, at);
 }
 
+bool placement_is_dedicated(const struct placement_driver *driver, struct slice key) {
+    const uint32_t number = placement_isolations_number(&driver->state.options.isolations, key);
+    return number > 0 && is_done(driver, number - 1);
+}
+
 static bool is_unmet(const struct placement_driver *driver, uint32_t at) {
     const struct plan_isolated *progress = progress_of(driver, at);
     return progress && progress->obstacle != PLAN_ISOLATED_UNHINDERED && !is_done(driver, at);

@@ -12,6 +12,8 @@
 /* Adds `isolated`, and a line for each prefix. */
 void placement_answer_isolated(const struct placement_driver *driver,
                                struct placement_answer *answer);
+/* Whether the key has an isolated prefix whose ranges have a node to themselves now. */
+bool placement_is_dedicated(const struct placement_driver *driver, struct slice key);
 /* Adds a note, as in advice.h, for each prefix that has no node to itself now. */
 void placement_advise_on_isolated(const struct placement_driver *driver, cJSON *list);
 

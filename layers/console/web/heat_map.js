@@ -167,9 +167,13 @@ function picture(plot, kind, redraw) {
 const scale = ({ most }) => h("div.ramp", "0", h("span", { style: { background: gradient } }),
   `${format.rate(most)}/s`);
 
-const whereabouts = ({ range, ranges, leader_node: leader, isolated }) => range > 0 && h("small",
+const isolation = ({ isolated, dedicated }) => isolated && (dedicated ? ", isolated"
+  : [" ", h("a", { href: linkTo("overview"), title: "To be isolated; the overview says why" },
+    badge("warn", "No dedicated node now"))]);
+
+const whereabouts = ({ range, ranges, leader_node: leader, ...place }) => range > 0 && h("small",
   rangeLink(range), ", ", leader ? ["led by ", nodeLink(leader)] : badge("bad", "No leader"),
-  ranges > 1 && ` (the busiest of ${format.count(ranges)})`, isolated && ", isolated");
+  ranges > 1 && ` (the busiest of ${format.count(ranges)})`, isolation(place));
 
 const hottest = (map) => h("ol.hottest", map.hottest.map(({ key, operations, rest, ...place }) =>
   h("li",

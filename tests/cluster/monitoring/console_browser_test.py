@@ -4,7 +4,7 @@
 With --screenshots DIRECTORY the load runs for longer, and a picture of each view is written there:
 those of docs/console.md."""
 
-# Takes about 130 s.
+# Takes about 140 s.
 # Only in CI: it keeps a processor busy for long.
 # Loads the machine: a browser takes a processor.
 
@@ -324,6 +324,17 @@ class Console(unittest.TestCase):
                               r"(?s)office/Genève\s+2\s+67%\s+db\d.*office/<img\S+\s+1\s+33%")
             browser.wait_text("main", r"(?s)1 waiting request.*office/Bern.*3 conflicts")
 
+    def test_6_a_prefix_is_called_isolated_only_while_it_has_a_node_to_itself(self):
+        c.admin("isolate", "--prefix", HOT_KEY)  # while the scheduler is paused
+        self.addCleanup(c.admin, "unisolate", "--prefix", HOT_KEY)
+        show("heat-map")
+        browser.wait_text("ol.hottest li:first-child", "No dedicated node now")
+        self.assertNotIn("isolated", browser.texts("ol.hottest")[0])
+        c.admin("settings", "set", "leaders-after", "1s")
+        c.admin("schedulers", "resume", "rules")
+        self.addCleanup(c.admin, "schedulers", "pause", "rules")
+        browser.wait_text("ol.hottest li:first-child", r"led by db\d, isolated")
+
     def test_6_it_is_dark_when_the_system_or_the_reader_says_so(self):
         def is_dark():
             return max(browser.brightness({"x": DESKTOP[0] - 10, "y": 100, "width": 5, "height": 5})) < 60
@@ -351,6 +362,8 @@ class Console(unittest.TestCase):
         c.nodes[2].kill()
         browser.wait_text(".verdicts", rf"(?s)not healthy.*Node db{c.node_id(2)} is silent.*Start it.*under-replicated")
         browser.wait_text("#state", "Not healthy")  # once its ranges have new leaders
+        browser.wait_text(".survival", r"The loss of node db\d")
+        self.assertNotRegex(browser.texts("main")[0], r"[Nn]ode [1-3]\b|still receives")
         photograph("not-healthy")
 
     def test_7_no_majority_is_told_from_under_replicated_and_comes_first(self):
@@ -370,7 +383,8 @@ class Console(unittest.TestCase):
         photograph("unavailable")
 
     def test_8_what_is_stale_says_so(self):
-        show("events")
+        browser.open(f"http://127.0.0.1:{port_of(c.placement)}/#/events")  # the oldest are on a later page by now
+        browser.wait_text("[data-view=events] tbody", "ago")
         c.placement.kill()
         browser.wait_text("#notice", "Stale: this is as of .* does not answer")
         browser.wait_text("#state", "Health unknown")
