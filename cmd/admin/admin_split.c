@@ -150,7 +150,8 @@ static bool keep(const struct split *split, uint64_t *ret_kept_ms) {
     bool is_over = false;
     for (;;) {
         is_over = admin_ask(&asker, &request) || split->op == ROUTER_MERGE ||
-                  asker.status == STATUS_INVALID || asker.status == STATUS_TOO_LARGE;
+                  asker.status == STATUS_INVALID || asker.status == STATUS_TOO_LARGE ||
+                  asker.status == STATUS_MISMATCH; /* an older placement wants admin on all keys */
         if (is_over || rpc_loop_now_us(asker.loop) + PAUSE_US >= split->deadline_us) break;
         rpc_loop_pause(asker.loop, PAUSE_US);
     }
