@@ -49,7 +49,8 @@ static void halve(struct range_sampler *sampler) {
 
 /* A journal counts towards its counter. A page of it may begin directly behind an entry. */
 static struct slice counted_key(struct slice key) {
-    if (txn_key_is_reserved(key)) return slice_make(key.data, RANGE_ACTIVITY_RESERVED_BYTES);
+    if (slice_has_prefix(key, txn_reserved_prefix()))
+        return slice_make(key.data, RANGE_ACTIVITY_RESERVED_BYTES);
     bool is_behind = key.len > 0 && key.data[key.len - 1] == 0;
     struct slice entry = slice_make(key.data, key.len - is_behind);
     struct slice counter = txn_journal_counter_of(entry);

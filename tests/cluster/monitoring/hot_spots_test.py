@@ -3,6 +3,7 @@
 
 # Takes about 20 s.
 # Only in CI: it needs ten seconds of processor time or more.
+# Loads the machine: advice needs 100 writes a second of one row.
 
 import itertools
 import shlex
@@ -56,11 +57,11 @@ class HotSpots(unittest.TestCase):
         others = itertools.count(1000)
 
         def write(number: int) -> None:
-            inode = 777 if number % 3 == 0 else next(others)
-            self.db.write(*[flotilla.put(pack((*table, inode, field)), "x") for field in range(4)])
+            inode = 777 if number % 20 < 9 else next(others)
+            self.db.write(*[flotilla.put(pack((*table, inode, field)), "x") for field in range(2)])
 
         def advice() -> list[str]:
-            list(pool.map(write, range(1500)))
+            list(pool.map(write, range(600)))
             return [line for line in self.text("admin", "hot").splitlines() if "isolate" in line]
         with ThreadPoolExecutor(16) as pool:
             command, = cluster.wait_until("there is advice", advice, 3 * PATIENCE_S)

@@ -113,7 +113,7 @@ class PermittedReads(unittest.TestCase):
             until = time.monotonic() + 0.5
             while time.monotonic() < until:
                 get(store, b"warm/row/1")
-            return any(one["key"] == "warm/row/" and one["per_s"] > 20
+            return any(one["key"] == "warm/row/1" and one["per_s"] > 20
                        for one in c.admin("hot")["keys"]["reads"])
         wait_until("the key is hot", is_hot, 60)
 
