@@ -7,6 +7,7 @@
 
 import itertools
 import shlex
+import threading
 import unittest
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -85,6 +86,25 @@ class HotSpots(unittest.TestCase):
         self.expect_conflicts({'("fs", "inode", 7)': 1, "b/dir/new": 1, "z/dir/size": 2})
         self.assertRegex(self.text("admin", "contention"),
                          r"MOST CONFLICTS.*\n +50% +2 .* z/dir/size\n +25% +1 .*\(\"fs\", ")
+
+    def test_commits_that_go_in_one_group_count_each(self) -> None:
+        callers, rounds = 16, 4
+        all_have_read = threading.Barrier(callers, lambda: self.db.put("z/dir", "rival"))
+
+        def call(caller: int) -> None:
+            runs = itertools.count()
+
+            def run(txn: Any) -> None:
+                txn.get_many([f"a/calm/{caller}", f"y/calm/{caller}", "z/dir"])
+                txn.put(f"a/entry/{caller}", "x")
+                txn.put(f"z/entry/{caller}", "x")
+                if next(runs) == 0:
+                    all_have_read.wait(PATIENCE_S)
+            self.db.transact(run)
+        with ThreadPoolExecutor(callers) as pool:
+            for _ in range(rounds):
+                list(pool.map(call, range(callers)))
+        self.expect_conflicts({"z/dir": callers * rounds})
 
     def test_top_shows_conflicts_beside_waits(self) -> None:
         conflict(self.c.router_address, "a/read")
