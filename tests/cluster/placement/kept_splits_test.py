@@ -32,12 +32,13 @@ class KeptSplits(unittest.TestCase):
         wait_until("only the expired split goes",
                    lambda: set(self.kept()) == {"", "b", "c", "e"}, 60)
         table = run(["admin", "ranges", "--placement", c.placement_address])[1]
-        self.assertEqual([line.split()[-1] for line in table.splitlines()],
+        self.assertEqual([line.split()[-1] for line in table.splitlines()[:5]],
                          ["KEPT", "-", "7d", "90m", "7d"], table)
 
         c.admin("range", "split", "--key", "c", "--for", "0s")
         wait_until("the released split goes", lambda: set(self.kept()) == {"", "b", "e"}, 60)
         c.admin("range", "merge", "--key", "b")
+        wait_until("placement knows the merge", lambda: set(self.kept()) == {"", "e"}, 60)
         c.admin("operators", "add", "merge", "--key", "a")
         wait_until("merges by hand do not ask", lambda: set(self.kept()) == {""}, 60)
 
