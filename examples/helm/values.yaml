@@ -7,7 +7,8 @@ image:
 
 clusterDomain: cluster.local
 
-# `helm install` creates a cluster, unless the namespace has the volumes of one.
+# `helm install` creates a cluster, unless the namespace has the volumes of one. If a controller or
+# a pipeline installs for you, turn this off after the first install.
 init:
   enabled: true
 
@@ -90,7 +91,7 @@ admin: # an idle pod with root's certificate. The job that restarts pods is plac
   podAnnotations: {}
 
 tls:
-  certManager:
+  certManager: # the CA is fixed at the install, and so are `enabled` and `issuerRef`
     enabled: false # false: the secrets come from examples/kubernetes/secrets.sh
     issuerRef: {} # such as {kind: Issuer, name: ca}. If empty, the chart makes a CA.
     duration: 8760h

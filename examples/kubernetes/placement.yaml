@@ -90,7 +90,7 @@ spec:
           args:
             - --listen=0.0.0.0:7001
             - --advertise=$(POD).placement.$(NAMESPACE).svc:7001
-            - --backup-user
+            - --backup-user # acts only at the first start, and a backup may be enabled later
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

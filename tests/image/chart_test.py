@@ -19,7 +19,7 @@ ROOT = pathlib.Path(cluster.ROOT)
 CHART = str(ROOT / "examples/helm")
 MANIFESTS = str(ROOT / "examples/kubernetes")
 RELEASE_WITHOUT_CHART = "48799125"
-CONTROLLERS = "statefulset,disruption,job,garbagecollector,serviceaccount,pvc-protection"
+CONTROLLERS = "statefulset,deployment,disruption,job,garbagecollector,serviceaccount,pvc-protection"
 EVERYTHING = """--set=routers.replicas=2,backup.keySecret=key,zones.names={a,b,c}
     --set=tls.certManager.enabled=true,tls.certManager.users={ada},podMonitor.enabled=true
     --set=prometheusRule.enabled=true,networkPolicy.enabled=true,nodes.storage.storageClass=fast
@@ -199,6 +199,53 @@ def no_upgrade_or_rollback_drops_a_node(plane: Plane) -> None:
     assert space.nodes() == 7
 
 
+def the_claims_tell_the_number_of_stopped_nodes(plane: Plane) -> None:
+    space = Namespace(plane, "stopped")
+    space.install()
+    space.run("kubectl", "scale", "statefulset/node", "--replicas=6")
+    space.uids("node", 6)
+    space.run("helm", "uninstall", "flotilla")
+    space.install()
+    assert space.nodes() == 6
+    space.run("kubectl", "scale", "statefulset/node", "--replicas=0")
+    cluster.wait_until("the nodes are gone", lambda: not space.pods("node"), 60, 0.2)
+    space.run("kubectl", "delete", "pvc", "data-node-5", "data-node-1")
+    space.upgrade("--force-conflicts")
+    assert space.nodes() == 5
+    for pod, code in ("node-4", 0), ("backup-0", 1):
+        for request in ["delete"], ["create", "--subresource=eviction"]:
+            space.run("kubectl", "auth", "can-i", *request, f"pods/{pod}",
+                      f"--as=system:serviceaccount:{space.name}:restart", code=code)
+
+
+def helm_waits_until_the_servers_are_ready(plane: Plane) -> None:
+    space = Namespace(plane, "awaited")
+    helm = space.start("helm", "install", "flotilla", CHART, "--wait", "--wait-for-jobs",
+                       "--set=init.enabled=false,backup.enabled=false,admin.replicas=0")
+    pods = space.uids("node", 3) | space.uids("placement", 3)
+    job_pod, = space.uids("restart", 1)
+    space.report(job_pod)
+    job, log = space.start_restart_job()
+
+    def still_waits_for(kind: str) -> None:
+        start = len(log.read_text())
+        cluster.wait_until(f"the job waits; see {log}", lambda: job.poll() is not None or (
+            log.read_text()[start:].count(f"pods of {kind} ") >= 3), 60, 0.2)
+        assert job.poll() is None and helm.poll() is None
+
+    still_waits_for("placement")
+    for name in pods.keys() - {"node-2"}:
+        space.report(name)
+    still_waits_for("node")
+    space.report("node-2")
+    assert job.wait(60) == 0
+    plane.call("PATCH", f"{space.core}/pods/{job_pod}/status", {"status": {"phase": "Succeeded"}})
+    text = helm.communicate(timeout=120)[0]
+    assert helm.returncode == 0, text
+    assert "would replace the CA" in space.run(
+        "helm", "upgrade", "flotilla", CHART, "--set=tls.certManager.enabled=true", code=1)
+
+
 def restarts_keep_the_quorum_and_repair_first(plane: Plane) -> None:
     """The first pod of each kind is down. A rolling update would begin with the last one."""
     space = Namespace(plane, "restarted")
@@ -292,6 +339,8 @@ def main() -> None:
         plane.start_api_server()
         plane.start_controller_manager()
         for step in (secrets_sh_has_what_the_chart_needs,
+                     helm_waits_until_the_servers_are_ready,
+                     the_claims_tell_the_number_of_stopped_nodes,
                      the_manifests_never_lower_the_number_of_nodes,
                      the_chart_adopts_a_cluster_of_the_manifests,
                      only_the_first_install_consents_to_a_cluster,

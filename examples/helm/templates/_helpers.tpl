@@ -1,7 +1,18 @@
-{{/* The number of nodes: that of the values, or the present one if it is higher. */}}
+{{/*
+The number of nodes: that of the values, or the present one if it is higher. While the stateful set
+is absent or at 0, the claims tell the present one. Otherwise a claim may be that of a removed node.
+*/}}
 {{- define "flotilla.nodes" -}}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace "node" -}}
-{{- max .Values.nodes.replicas (dig "spec" "replicas" 0 $live) -}}
+{{- $present := dig "spec" "replicas" 0 $live -}}
+{{- if not $present -}}
+{{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items -}}
+{{- if and (regexMatch "^data-node-[0-9]+$" .metadata.name) (not .metadata.deletionTimestamp) -}}
+{{- $present = max $present (trimPrefix "data-node-" .metadata.name | atoi | add1) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- max .Values.nodes.replicas $present -}}
 {{- end }}
 
 {{/* The secret with a certificate. Takes the root and the certificate's name. */}}

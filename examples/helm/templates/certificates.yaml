@@ -1,6 +1,15 @@
 {{- $options := .Values.tls.certManager }}
 {{- if $options.enabled }}
 {{- if not $options.issuerRef }}
+{{- /* Without a ready member there is no quorum to lose, and the change may be a repair. */}}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace "placement" }}
+{{- if dig "status" "readyReplicas" 0 $live }}
+{{- range $live.spec.template.spec.volumes }}
+{{- if eq (dig "secret" "secretName" "" .) "placement" }}
+{{- fail "tls.certManager would replace the CA of a running cluster, which would lose its quorum. Leave it off: see Certificates in docs/containers.md" }}
+{{- end }}
+{{- end }}
+{{- end }}
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:

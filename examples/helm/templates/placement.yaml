@@ -61,7 +61,7 @@ spec:
           args:
             - --listen=0.0.0.0:7001
             - --advertise=$(POD).placement.$(NAMESPACE).svc:7001
-            - --backup-user
+            - --backup-user # acts only at the first start, and a backup may be enabled later
             {{- range .Values.placement.args }}
             - {{ quote . }}
             {{- end }}

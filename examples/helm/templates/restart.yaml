@@ -10,8 +10,14 @@ metadata:
   name: restart
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [node, placement], verbs: [get]}
-  - {apiGroups: [""], resources: [pods], verbs: [list, delete]}
-  - {apiGroups: [""], resources: [pods/eviction], verbs: [create]}
+  - {apiGroups: [""], resources: [pods], verbs: [list]}
+  {{- /* A node that is added later needs no restart until an upgrade extends this list. */}}
+  {{- $own := list "placement-0" "placement-1" "placement-2" }}
+  {{- range until (int (include "flotilla.nodes" .)) }}
+  {{- $own = append $own (printf "node-%d" .) }}
+  {{- end }}
+  - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $own }}, verbs: [delete]}
+  - {apiGroups: [""], resources: [pods/eviction], resourceNames: {{ toJson $own }}, verbs: [create]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -21,7 +27,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: restart}
 subjects:
   - {kind: ServiceAccount, name: restart}
 ---
-# It is no hook, so an upgrade does not wait for it, and the next upgrade replaces it.
+# It is no hook, so only --wait-for-jobs waits for it, and the next upgrade replaces it.
 {{- $script := .Files.Get "files/restart.sh" }}
 {{- $servers := list "nodes" "placement" }}
 {{- $inputs := list .Release.Revision .Values $script }}
