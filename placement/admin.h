@@ -67,6 +67,7 @@ struct placement_admin_request {
     struct slice start;
     /* For RANGES: whose bounds are shown; NULL: all. The server sets it, and no client sends it. */
     const struct access_lister *lister;
+    bool is_delegated; /* likewise: the asker lacks admin on the whole cluster */
     /* A move may leave no voter to spare; an emptied node is forgotten although it runs; a node is
      * drained although others are; a user gets a retired name, or leaves none behind. */
     bool force;

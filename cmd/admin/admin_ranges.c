@@ -69,8 +69,8 @@ static const struct config_table hot_table = {
     .command = "admin hot",
     .synopsis =
         "Lists the ranges with the most reads and writes, and the hottest keys of the last 30 "
-        "seconds with their range and its leader. Keys are grouped up to their second slash, "
-        "and tuples by their first two elements. It shows only keys that you may read.",
+        "seconds with their range and its leader. Each line names a key, or the longest "
+        "prefix that explains the load. It shows only keys that you may read.",
     .examples = "  flotilla admin hot\n"
                 "  flotilla admin hot --leader db3 --watch\n",
     TABLE_OPTIONS(hot_options),

@@ -113,6 +113,14 @@ enum status placement_driver_prepare_split(struct placement_driver *driver,
         return STATUS_INVALID;
     }
     const uint64_t now_ms = placement_driver_wall_ms(driver);
+    const struct placement_kept_splits *splits = &driver->state.options.splits;
+    if (request->is_delegated && ms > 0 &&
+        placement_kept_splits_rest_ms(splits, request->start, now_ms) == 0 &&
+        placement_kept_splits_are_half_full(splits, now_ms)) {
+        buf_printf(&driver->text, "so many splits are kept that a further one needs the permission "
+                                  "admin on the whole cluster");
+        return STATUS_TOO_LARGE;
+    }
     *ret_command = (struct placement_command){
         .kind = PLACEMENT_KEEP_SPLIT,
         .split = {.key = request->start, .now_ms = now_ms, .until_ms = now_ms + ms}};

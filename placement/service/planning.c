@@ -22,7 +22,7 @@ static void keep_manual_split(struct placement_driver *driver, const struct plan
     const uint64_t now_ms = placement_driver_wall_ms(driver);
     const struct placement_command command = {
         .kind = PLACEMENT_KEEP_SPLIT,
-        .split = {.key = slice_from_buf(&left->end),
+        .split = {.key = slice_from_buf(operator_->key.len > 0 ? &operator_->key : &left->end),
                   .now_ms = now_ms,
                   .until_ms = now_ms + (PLACEMENT_KEPT_SPLIT_DAYS * DAY_MS)}};
     if (left->range_id != operator_->range_id ||

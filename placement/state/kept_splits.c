@@ -69,6 +69,19 @@ uint64_t placement_kept_splits_rest_ms(const struct placement_kept_splits *list,
     return list->items[at].until_ms > now_ms ? list->items[at].until_ms - now_ms : 0;
 }
 
+bool placement_kept_splits_are_half_full(const struct placement_kept_splits *list,
+                                         uint64_t now_ms) {
+    uint64_t count = 0;
+    uint64_t key_bytes = 0;
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (list->items[i].until_ms <= now_ms) continue;
+        count++;
+        key_bytes += list->items[i].key.len;
+    }
+    return 2 * count >= PLACEMENT_KEPT_SPLITS_MAX ||
+           2 * key_bytes >= PLACEMENT_KEPT_SPLITS_BYTES_MAX;
+}
+
 void placement_kept_splits_encode(struct buf *out, const struct placement_kept_splits *list) {
     ASSERT_CMP(list->count, >, 0);
     encode_varint(out, list->count);

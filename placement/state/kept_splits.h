@@ -39,6 +39,7 @@ enum status placement_kept_splits_change(struct placement_kept_splits *list,
 /* For how much longer the split at `key` is kept; 0: it is not. */
 uint64_t placement_kept_splits_rest_ms(const struct placement_kept_splits *list, struct slice key,
                                        uint64_t now_ms);
+bool placement_kept_splits_are_half_full(const struct placement_kept_splits *list, uint64_t now_ms);
 
 /* count varint, not 0 ‖ (key: varint length ‖ bytes ‖ until varint)*, ascending by key */
 void placement_kept_splits_encode(struct buf *out, const struct placement_kept_splits *list);

@@ -526,6 +526,7 @@ static void serve_admin(void *ctx, struct rpc_call *call, struct slice bytes) {
     }
     const struct access_lister lister = lister_of(service, call);
     request.lister = &lister;
+    request.is_delegated = record.delegated;
     /* Without TLS no certificate has named the user, so its name stays free. */
     if (request.what == PLACEMENT_ADMIN_ACCESS_CHANGE &&
         request.access.kind == ACCESS_USER_REMOVE && !rpc_loop_tls(service->loop))

@@ -3,6 +3,7 @@
 
 # Takes about 25 s.
 
+import json
 import unittest
 
 from cluster import Cluster, need_binary, run, wait_until
@@ -61,6 +62,25 @@ class KeptSplits(unittest.TestCase):
                    lambda: c.admin("ranges")["ranges"][1]["writes_per_s"] > 50, 60)
         self.assertEqual(c.admin("ranges")["ranges"][0]["writes_per_s"], 0)
         c.end_load(load)
+
+
+class SharedLimit(unittest.TestCase):
+    def test_a_tenant_fills_only_half_of_the_list(self) -> None:
+        c = self.enterContext(Cluster(nodes=1, ranges=1, secure=True))
+        c.issue("tenant", "user:tenant")
+        c.admin("role", "add", "tenant")
+        c.admin("role", "grant", "tenant", "read,admin", "t/")
+        c.admin("user", "add", "tenant")
+        c.admin("user", "grant", "tenant", "tenant")
+
+        def split(user: str, number: int) -> dict[str, int] | None:
+            code, out, _ = run(["admin", "range", "split", "--key", f"t/{number:04094}",
+                                "--placement", c.placement_address, "--certs-dir", c.certs(user)])
+            return json.loads(out) if code == 0 else None
+        wait_until("the grant is known", lambda: split("tenant", 0))
+        kept = [split("tenant", number)["split_kept_ms"] for number in range(1, 33)]
+        self.assertEqual(kept, [7 * DAY_MS] * 31 + [0])
+        self.assertEqual(split("root", 32)["split_kept_ms"], 7 * DAY_MS)
 
 
 if __name__ == "__main__":
