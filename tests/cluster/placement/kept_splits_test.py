@@ -72,6 +72,7 @@ class SharedLimit(unittest.TestCase):
         c.admin("role", "grant", "tenant", "read,admin", "t/")
         c.admin("user", "add", "tenant")
         c.admin("user", "grant", "tenant", "tenant")
+        c.admin("user", "grant", "tenant", "monitor")
 
         def split(user: str, number: int) -> dict[str, int] | None:
             code, out, _ = run(["admin", "range", "split", "--key", f"t/{number:04094}",
