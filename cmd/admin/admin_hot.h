@@ -4,8 +4,8 @@
  * JSON: keys: {problem (null: none; else the rest is absent), ms (that the figures cover),
  *              nodes_missing (the most at one time), restricted (to keys that the caller may read),
  *              writes, reads: [{key, tuple, rest (without its keys that count apart), count, per_s,
- * share, range and ranges (that hold a part of this prefix), leader_node (0: unknown), leader_name
- * (or null), isolated}]} */
+ *              share, range and ranges (that hold a part of this prefix), leader_node (0: unknown),
+ *              leader_name (or null), isolated}]} */
 #ifndef FLOTILLA_CMD_ADMIN_HOT_H
 #define FLOTILLA_CMD_ADMIN_HOT_H
 

@@ -117,6 +117,7 @@ static const struct placement_field key_fields[] = {
     {PLACEMENT_VALUE(struct top_key, range)},       {PLACEMENT_VALUE(struct top_key, ranges)},
     {PLACEMENT_VALUE(struct top_key, leader_node)}, {PLACEMENT_VALUE(struct top_key, leader_name)},
     {PLACEMENT_VALUE(struct top_key, isolated)},    {PLACEMENT_VALUE(struct top_key, rest)},
+    {PLACEMENT_VALUE(struct top_key, dedicated)},
 };
 static const struct placement_shape key_shape = PLACEMENT_SHAPE(struct top_key, key_fields);
 

@@ -87,7 +87,7 @@ struct top_key {
     struct placement_figure range;
     uint64_t ranges, leader_node;
     const char *leader_name;
-    bool isolated, rest;
+    bool isolated, dedicated, rest;
 };
 
 struct top_column {

@@ -100,6 +100,8 @@ void top_print_keys(const struct top_heat_map *heat_map, struct top_key_list lis
         top_append_key(out, key->key[0] ? key->key : "(the start of all keys)");
         if (key->rest) buf_printf(out, " (its other keys)");
         if (!list.brief && key->isolated) buf_printf(out, " (isolated)");
+        if (!list.brief && key->isolated && !key->dedicated)
+            buf_printf(out, " (no dedicated node is known)");
         if (!list.brief && key->ranges > 1)
             buf_printf(out, " (the busiest of its %" PRIu64 " ranges)", key->ranges);
         buf_printf(out, "\n");

@@ -113,8 +113,8 @@ class HotKeys(unittest.TestCase):
                   "--leader", "db2")
         self.assertNotIn(HOT_KEY, text("admin", "hot", "--leader", "db1"))
         c.admin(*shlex.split(out.splitlines()[-1])[2:], "--no-wait")
-        self.assertNotIn("admin isolate",
-                         wait_text("it is marked", f"{HOT_KEY} (isolated)", "admin", "hot"))
+        marked = f"{HOT_KEY} (isolated) (no dedicated node is known)"  # the schedulers are paused
+        self.assertNotIn("admin isolate", wait_text("it is marked", marked, "admin", "hot"))
         c.admin("unisolate", "--prefix", HOT_KEY)
         c.end_load(load)
 
