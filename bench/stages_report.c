@@ -78,7 +78,7 @@ static void append_leaders(struct buf *out, const struct bench_stages *stages) {
         char text[48];
         const struct bench_stage_label *leader = &stages->leaders.all[i];
         if (leader->times.count == 0) continue;
-        (void)snprintf(text, sizeof(text), "  of these: led by node %" PRIu64,
+        (void)snprintf(text, sizeof(text), "  of these: led by node id %" PRIu64,
                        leader->value); /* cut is fine */
         append_row(out, text, &leader->times, NULL);
         for (uint32_t k = 0; k < stages->quorums.count; k++)
@@ -91,7 +91,7 @@ static void append_followers(struct buf *out, const struct bench_stage_labels *f
     for (uint32_t i = 0; i < followers->count; i++) {
         char text[48];
         if (followers->all[i].times.count == 0) continue;
-        (void)snprintf(text, sizeof(text), "  in parallel: follower, node %" PRIu64,
+        (void)snprintf(text, sizeof(text), "  in parallel: follower, node id %" PRIu64,
                        followers->all[i].value); /* cut is fine */
         append_row(out, text, &followers->all[i].times, NULL);
     }

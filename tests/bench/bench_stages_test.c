@@ -103,7 +103,7 @@ Test(bench_stages, each_leader_has_figures_of_its_own) {
     cr_assert_float_eq(bench_stage_mean_us(&stages->leaders.all[0].times), 10, 0.01);
     cr_assert_float_eq(bench_stage_mean_us(&stages->quorums.all[1].times), 4000, 0.01);
     bench_stages_append_table(&table, stages, NULL);
-    cr_assert(has_text(&table, "of these: led by node 8"));
+    cr_assert(has_text(&table, "of these: led by node id 8"));
     buf_done(&table);
     free(stages);
 }
