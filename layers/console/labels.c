@@ -10,18 +10,20 @@
 #define HOT_SHARE_MIN 0.02
 /* A node stands out with so many times the mean load of its siblings. */
 #define HOT_LEAD_MIN 3
-
-struct labelling {
-    const struct key_count *keys;
-    uint8_t *lens;
-    double load_min;
-};
+#define MOST_SHARE 0.5
 
 /* The keys [first, end), which share their first `len` bytes. */
 struct subtree {
     uint32_t first, end;
     size_t len;
     double load;
+};
+
+struct labelling {
+    const struct key_count *keys;
+    uint8_t *lens;
+    double load_min;
+    struct subtree group; /* that is being labelled */
 };
 
 static struct slice prefix_of(const struct key_count *item, size_t len) {
@@ -59,6 +61,24 @@ static struct subtree narrow(const struct labelling *labelling, struct subtree t
     }
 }
 
+static bool has_digit(const struct key_count *item, size_t from, size_t to) {
+    for (size_t i = from; i < to; i++)
+        if (item->key[i] >= '0' && item->key[i] <= '9') return true;
+    return false;
+}
+
+/* A path's group stays in one range. If it has an id, as issuer/MUNI-77/ does, then a folder behind
+ * it that has no id and most of the load names the same thing. */
+static bool adds_nothing(const struct labelling *labelling, struct subtree tree) {
+    const struct key_count *item = &labelling->keys[tree.first];
+    const struct slice key = key_count_key(item);
+    const struct subtree *group = &labelling->group;
+    return tree.len > group->len && tree.load >= MOST_SHARE * group->load &&
+           range_key_group_len(key) > 0 && range_key_tuple_group_len(key) == 0 &&
+           key.data[tree.len - 1] == '/' && has_digit(item, 0, group->len) &&
+           !has_digit(item, group->len, tree.len);
+}
+
 /* Each call goes at least one byte deeper, so KEY_COUNT_BYTES_MAX bounds the recursion. */
 static void name_hot_descendants(const struct labelling *labelling, struct subtree tree) {
     uint32_t children = 0;
@@ -69,25 +89,11 @@ static void name_hot_descendants(const struct labelling *labelling, struct subtr
         at = child.end;
         if (child.len == tree.len || child.load < labelling->load_min) continue;
         child = narrow(labelling, child);
-        if (child.load * (children - 1) >= HOT_LEAD_MIN * (tree.load - child.load))
+        if (child.load * (children - 1) >= HOT_LEAD_MIN * (tree.load - child.load) &&
+            !adds_nothing(labelling, child))
             name(labelling, child);
         name_hot_descendants(labelling, child);
     }
-}
-
-static bool has_digit(const struct key_count *item, size_t from, size_t to) {
-    for (size_t i = from; i < to; i++)
-        if (item->key[i] >= '0' && item->key[i] <= '9') return true;
-    return false;
-}
-
-/* A path's group stays in one range. If it has an id, as issuer/MUNI-77/ does, then a folder behind
- * it that has no id and all of the load names the same thing. */
-static bool adds_nothing(const struct key_count *item, size_t group_len, size_t len) {
-    const struct slice key = key_count_key(item);
-    return len > group_len && range_key_group_len(key) > 0 && range_key_tuple_group_len(key) == 0 &&
-           key.data[len - 1] == '/' && has_digit(item, 0, group_len) &&
-           !has_digit(item, group_len, len);
 }
 
 void console_label_keys(const struct key_counts *keys, uint8_t *ret_lens) {
@@ -98,11 +104,12 @@ void console_label_keys(const struct key_counts *keys, uint8_t *ret_lens) {
         labelling.load_min += HOT_SHARE_MIN * keys->items[i].count;
     for (uint32_t at = 0; at < keys->count;) {
         const struct subtree group = child_at(&labelling, all, at);
+        labelling.group = group;
         at = group.end;
         name(&labelling, group);
         if (group.load < labelling.load_min) continue;
         const struct subtree core = narrow(&labelling, group);
-        if (!adds_nothing(&keys->items[group.first], group.len, core.len)) name(&labelling, core);
+        if (!adds_nothing(&labelling, core)) name(&labelling, core);
         name_hot_descendants(&labelling, core);
     }
 }

@@ -252,6 +252,12 @@ Test(console, an_issuer_with_one_folder_keeps_the_name_of_its_group) {
     cJSON *map = heat_map("", "");
     expect_hottest(map, 0, "issuer/MUNI-77/", false, 1);
     cJSON_Delete(map);
+    struct console_column column = {.begin_ms = 10000, .end_ms = 11000};
+    add_writes(&column, "issuer/MUNI-77/exposure", 2); /* a stray write does not rename it */
+    console_history_add_take(history, &column);
+    map = heat_map("", "");
+    expect_hottest(map, 0, "issuer/MUNI-77/", false, 1);
+    cJSON_Delete(map);
 }
 
 Test(console, who_asks_without_end_gets_a_fifth_of_the_time) {
