@@ -67,9 +67,11 @@ def follow(selector, text):
 
 
 def split(*key):
-    """Returns the id of the range that begins at the key."""
-    c.admin("range", "split", *key)
-    return c.admin("ranges", *key)["ranges"][0]["id"]
+    """Returns the id of the range that begins at the key, once placement knows it."""
+    made = int(c.admin("range", "split", *key)["range"])
+    wait_until("placement knows of the split",
+               lambda: [one["id"] for one in c.admin("ranges", *key)["ranges"]] == [made], 60)
+    return made
 
 
 def loaded_columns():
@@ -239,7 +241,7 @@ class Console(unittest.TestCase):
             c.admin("node", "rename", node, f"flotilla-production-europe-west-node-{node}.flotilla.svc.cluster")
             self.addCleanup(c.admin, "node", "rename", node, f"db{node}")
         for key in "tenants/" + "acme-corporation-" * 5 + "1", "tenants/" + "acme-corporation-" * 5 + "2":
-            c.admin("range", "split", "--key", key)
+            split("--key", key)
         moved = c.admin("ranges", "--key", key)["ranges"][0]
         c.admin("operators", "add", "lead", "--range", moved["id"], "--to", moved["leader_node"] % 3 + 1)
         leader = c.admin("ranges", "--key", HOT_KEY)["ranges"][0]["leader_node"]
