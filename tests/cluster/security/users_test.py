@@ -31,7 +31,8 @@ AUDITED_AS = {"ACCESS_CHANGE": "unknown", "AUDIT_RULES": "audit list",
               "OPERATOR_CANCEL": "operators cancel", "ROLES": "role list", "RULE_SET": "rules set",
               "SCHEDULER_SET": "schedulers set", "SETTING_SET": "settings set", "USERS": "user list",
               "UPGRADE_FINALIZE": "upgrade finalize", "ISOLATE": "isolate",
-              "UNISOLATE": "unisolate", "NODE_WEIGHT": "node weight", "RULE_WITHIN": "rules set"}
+              "UNISOLATE": "unisolate", "KEEP_SPLIT": "keep split", "NODE_WEIGHT": "node weight",
+              "RULE_WITHIN": "rules set"}
 
 c = None
 
