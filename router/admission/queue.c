@@ -164,6 +164,10 @@ void admission_hear(struct admission_queue *queue, struct range_signal signal, u
     queue->signal_us = now_us;
 }
 
+void admission_pass_signal(const struct admission_queue *from, struct admission_queue *to) {
+    if (from->signal_us > to->signal_us) admission_hear(to, from->signal, from->signal_us);
+}
+
 void admission_hear_slow_disk(struct admission_queue *queue, uint64_t now_us) {
     queue->slow_disk_until_us = now_us + ADMISSION_CALM_US;
 }

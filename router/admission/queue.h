@@ -111,6 +111,8 @@ bool admission_has_to_tell(const struct admission_queue *queue, uint64_t now_us)
 bool admission_tell(struct admission_queue *queue, uint64_t now_us,
                     struct range_signal *ret_signal);
 void admission_hear(struct admission_queue *queue, struct range_signal signal, uint64_t now_us);
+/* `to` hears the signal of `from`, which becomes no younger by that. */
+void admission_pass_signal(const struct admission_queue *from, struct admission_queue *to);
 /* Of a ticket that waits. True, once in a while: its tenant has so many waiting here that it must
  * be muted in all queues. It would look light in the others, since its callers are stuck here. */
 bool admission_finds_backlog(const struct admission_ticket *ticket, uint64_t now_us);

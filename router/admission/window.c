@@ -156,6 +156,10 @@ static void end_descent(struct admission_window *window, uint64_t now_us) {
     window->confirmed_us = now_us;
 }
 
+bool admission_window_is_on_trial(const struct admission_window *window) {
+    return window->descent.phase != DESCENT_OVER && window->throttled.mean_us > LONG_US;
+}
+
 /* Takes the next step, or ends the descent. A step in vain is confirmed by a second one, because
  * the tenant may still fill the node through other routers. */
 static void go_on_descending(struct admission_window *window,

@@ -81,5 +81,7 @@ void admission_window_throttle(struct admission_window *window, uint64_t open_wo
                                uint64_t latency_us, const struct admission_sample *sample);
 void admission_window_note_throttled(struct admission_window *window,
                                      const struct admission_sample *sample);
+/* Whether the share descends, and will be taken back unless that shortens the latency. */
+bool admission_window_is_on_trial(const struct admission_window *window);
 
 #endif

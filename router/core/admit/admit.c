@@ -308,6 +308,14 @@ static uint64_t review_permits(struct router_queue *queue) {
     return next_us;
 }
 
+/* A node's writes also wait for its followers, which the tenant may flood as leaders. So shares
+ * must descend together: alone, each would gain nothing, and be taken back. */
+static void signal_everywhere(struct router *router, const struct admission_queue *from) {
+    for (struct idmap_node *each = NULL; (each = idmap_next(&router->nodes, each));)
+        admission_pass_signal(from,
+                              &CONTAINER_OF(each, struct router_node, by_id)->queue.admission);
+}
+
 static void on_alarm(struct router_alarm *alarm) {
     struct router_queue *queue = CONTAINER_OF(alarm, struct router_queue, alarm);
     struct admission_queue *admission = &queue->admission;
@@ -320,6 +328,8 @@ static void on_alarm(struct router_alarm *alarm) {
         let_in(CONTAINER_OF(ticket, struct router_call, admittance.ticket));
         next_us = admission_review(admission, grace_us, now_us);
     }
+    if (admission_window_is_on_trial(&admission->window))
+        signal_everywhere(queue->router, admission);
     if (admission->waiting > 0)
         router_timer_set(queue->router, &alarm->timer, min_u64(next_us, permits_us));
     else if (queue->node_id == 0 && admission->window.permits_taken == 0)

@@ -278,6 +278,15 @@ Test(admission_queue, floods_that_begin_one_by_one_do_not_raise_each_other) {
     cr_assert_leq(light.total_us / light.done, 5 * delay_us, "%lu", light.total_us / light.done);
 }
 
+Test(admission_queue, a_signal_that_queues_pass_to_each_other_grows_old) {
+    const uint64_t heard_us = now_us + SECOND_US;
+    admission_hear(&queues[0], (struct range_signal){light.id, 4}, heard_us);
+    admission_pass_signal(&queues[0], &queues[1]);
+    admission_pass_signal(&queues[1], &queues[0]);
+    for (uint32_t i = 0; i < 2; i++)
+        cr_assert(queues[i].signal.tenant == light.id && queues[i].signal_us == heard_us);
+}
+
 Test(admission_queue, what_is_slow_by_itself_holds_nobody_back) {
     add_callers(2000, (struct caller){.tenant = &heavy, .queue = &queues[0]});
     add_callers(1,
