@@ -201,6 +201,8 @@ struct router_request {
     /* GET, LINEARIZABLE: the reply has `since_ts` and `until_ts`, or else the `as_of` of now. */
     bool is_dated;
     bool is_part; /* `is_dated`: of a client's batch, whose `until_ts` may be of any age */
+    /* SCAN, LINEARIZABLE: a page that ends the span, or has `row_limit` rows, needs no `as_of`. */
+    bool may_be_undated;
     /* LINEARIZABLE, which is then read `per_range`, and READ_AT: the nearest replica is asked, and
      * the leader only if that one cannot answer. */
     bool follower;

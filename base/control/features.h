@@ -29,7 +29,7 @@
     X(RETIRED_NODES, 11, "refusals of the certificates of removed nodes")            \
     X(COMPARED_OPERATIONS, 11, "records that hold a repeat to its first operations") \
     X(HELD_SNAPSHOTS, 11, "held snapshots")                                          \
-    X(BATCH_PARTS, 11, "batch gets without a timestamp from placement")              \
+    X(BATCH_PARTS, 11, "batch gets and short scans without a timestamp")             \
     X(KEPT_SPLITS, 11, "splits that are kept for a stated time")                     \
     X(KEPT_VERDICTS, 11, "verdicts on unfit nodes that outlast placement's leader")  \
     X(CLEARS, 11, "clears and loads of spans")                                       \

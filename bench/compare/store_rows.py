@@ -15,7 +15,7 @@ ROWS = {row.name: row for row in (
     Row("ycsb-c", "Only reads (YCSB C)", Load(READ, "ycsb-c", CALLERS), at_least(2, 3)),
     Row("get", "The same from one caller", Load(READ, "ycsb-c", 1), at_least(0.5, 1)),
     Row("ycsb-d", "95% reads of recent rows, 5% inserts (YCSB D)", Load(READ, "ycsb-d", CALLERS)),
-    Row("ycsb-e", "95% scans of up to 100 rows, 5% inserts (YCSB E)",
+    Row("ycsb-e", "95% scans of up to 100 rows by `GetSpan`, 5% inserts (YCSB E)",
         Load(READ, "ycsb-e", CALLERS), at_least(1.8, 3)),
     Row("ycsb-e-aged", "The same with five versions and a small cache",
         Load(AGED, "ycsb-e-even", CALLERS), at_least(0.55, 2)),

@@ -151,6 +151,26 @@ func TestReadsAndScans(t *testing.T) {
 	equal(t, db.Ping(ctx), nil)
 }
 
+func TestGetSpanReturnsWhatAScanWould(t *testing.T) {
+	large := make([]byte, 400<<10) // three of these take two pages
+	first := must(db.Put(ctx, "span/a", large)).Version
+	for _, key := range []string{"span/b", "span/c", "span/d"} {
+		must(db.Put(ctx, key, large))
+	}
+	all := flotilla.Prefix("span/")
+	for _, options := range []*scan{nil, {Limit: 1}, {Limit: 3}, {Limit: 20000}, {After: "z"},
+		{After: "span/a", KeysOnly: true}, {Reverse: true, Limit: 2}} {
+		var keys []string
+		for _, row := range must(db.GetSpan(ctx, all, options)) {
+			keys = append(keys, row.Key)
+		}
+		equal(t, keys, keysOf(db.Scan(ctx, all, options)))
+	}
+	equal(t, len(must(db.At(first).GetSpan(ctx, all, nil))), 1)
+	_, err := db.GetSpan(ctx, flotilla.Span{Start: "b", End: "a"}, nil)
+	equal(t, errors.Is(err, flotilla.ErrInvalid), true)
+}
+
 func TestAScanKeepsTheVersionThatItToldBeforeItsFirstRow(t *testing.T) {
 	must(db.Put(ctx, "early/a", nil))
 	rows := db.Scan(ctx, flotilla.Prefix("early/"), nil)

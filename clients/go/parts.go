@@ -117,12 +117,13 @@ func (c *Client) restParts() {
 	c.partsRestUntil.Store(&until)
 }
 
-func (c *Client) mayCut(keys []string) bool {
-	if len(keys) < partedKeysMin || len(keys) > partedKeysMax {
-		return false
-	}
+func (c *Client) partsAreResting() bool {
 	until := c.partsRestUntil.Load()
-	return until == nil || time.Now().After(*until)
+	return until != nil && time.Now().Before(*until)
+}
+
+func (c *Client) mayCut(keys []string) bool {
+	return len(keys) >= partedKeysMin && len(keys) <= partedKeysMax && !c.partsAreResting()
 }
 
 // getInParts returns no rows and no error if the batch has to be read whole.

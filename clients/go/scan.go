@@ -3,6 +3,7 @@ package flotilla
 import (
 	"bytes"
 	"context"
+	"errors"
 	"math"
 
 	kv "example.org/flotilla/flotillav1"
@@ -29,6 +30,40 @@ type ScanOptions struct {
 // In a transaction, a scan that is left early conflicts only up to the last row that Next gave. It
 // leaves out the rows that the transaction deletes meanwhile.
 func (r Reader) Scan(ctx context.Context, span Span, options *ScanOptions) *Rows {
+	return r.scan(ctx, span, options, Snapshot)
+}
+
+// GetSpan returns all that Scan would, at once and without a version. So a few rows of one range
+// need no timestamp, and come sooner. Give it a Limit unless the span is known to be small.
+func (r Reader) GetSpan(ctx context.Context, span Span, options *ScanOptions) ([]Row, error) {
+	if r.txn != nil || r.at != 0 || r.client.partsAreResting() {
+		return r.Scan(ctx, span, options).collect()
+	}
+	rows, err := r.scan(ctx, span, options, kv.ReadMode_READ_MODE_PART).collect()
+	if errors.Is(err, ErrInvalid) { // the server may not know the mode
+		if rows, err = r.Scan(ctx, span, options).collect(); err == nil {
+			r.client.restParts()
+		}
+	}
+	return rows, err
+}
+
+func (r *Rows) collect() ([]Row, error) {
+	var rows []Row
+	for r.Next() {
+		if rows == nil {
+			rows = make([]Row, 0, 1+len(r.rest))
+		}
+		rows = append(rows, r.Row())
+	}
+	if err := r.Close(); err != nil {
+		return nil, err
+	}
+	return rows, nil
+}
+
+// scan asks for its first page in this mode.
+func (r Reader) scan(ctx context.Context, span Span, options *ScanOptions, mode Mode) *Rows {
 	var o ScanOptions
 	if options != nil {
 		o = *options
@@ -55,6 +90,9 @@ func (r Reader) Scan(ctx context.Context, span Span, options *ScanOptions) *Rows
 			RowLimit:  uint32(rows),
 			PageToken: before.GetNextPageToken(),
 			ByteLimit: pageBytes,
+		}
+		if before == nil && mode != Snapshot {
+			request.Mode, request.RowLimit = mode, o.Limit // a page of that many rows must be the last
 		}
 		call := &kv.PipeCall{Request: &kv.PipeCall_Scan{Scan: request}}
 		leaderOf := &span.Start

@@ -75,7 +75,7 @@ static void encode_read_mode(struct buf *frame, const struct range_request *requ
     bool limited = request->read_mode == RANGE_READ_STALE && request->max_age_ms > 0;
     encode_u8(frame, (uint8_t)(request->read_mode | (limited ? MODE_MAX_AGE : 0) |
                                (request->follower ? MODE_FOLLOWER : 0) |
-                               (request->is_part ? MODE_PART : 0) |
+                               (request->is_part || request->is_ordered ? MODE_PART : 0) |
                                (request->fresh_us > 0 ? MODE_FRESH : 0)));
     if (request->read_mode == RANGE_READ_AT) encode_u64(frame, request->at);
     if (request->fresh_us > 0) encode_varint(frame, request->fresh_us);
@@ -239,7 +239,9 @@ static void decode_read_mode(struct decoder *in, uint8_t mode, struct range_requ
         return;
     }
     request->is_part = request->kind == RANGE_GET && mode == (RANGE_READ_LINEARIZABLE | MODE_PART);
-    if (request->is_part) mode = RANGE_READ_LINEARIZABLE;
+    request->is_ordered =
+        request->kind == RANGE_SCAN && mode == (RANGE_READ_LINEARIZABLE | MODE_PART);
+    if (request->is_part || request->is_ordered) mode = RANGE_READ_LINEARIZABLE;
     const bool is_fresh = mode == (RANGE_READ_AT | MODE_FRESH);
     if (is_fresh) mode = RANGE_READ_AT;
     request->follower = mode == (RANGE_READ_LINEARIZABLE | MODE_FOLLOWER) ||

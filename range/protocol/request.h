@@ -99,6 +99,8 @@ struct range_request {
     /* GET, READ_LINEARIZABLE: it is one part of a batch over several ranges, so the reply says for
      * which timestamps its rows hold. Since cluster version 11. */
     bool is_part;
+    /* SCAN, READ_LINEARIZABLE: it waits for writes in flight, as a get does. Since version 11. */
+    bool is_ordered;
     uint64_t issued_ts; /* within a node: the newest timestamp that it knew when the request came */
     uint64_t present_us; /* likewise: as in its reply */
     /* READ_AT; not 0: `at` was made for this very call so long ago. If a key was overdue by then,

@@ -140,12 +140,25 @@ bool range_in_flight_may_have(const struct range_replica *replica, struct slice 
            is_busy(&replica->worker->commands->in_flight[slot], replica);
 }
 
+static bool awaits_timestamp(const struct range_replica *replica) {
+    const struct range_worker *worker = replica->worker;
+    return replica->commands->in_flight.all.waiting > 0 &&
+           worker->oracle.answered < worker->oracle.asked;
+}
+
+enum range_flight range_in_flight_of_all(const struct range_replica *replica) {
+    if (awaits_timestamp(replica)) return RANGE_FLIGHT_ASKED;
+    return replica->commands->in_flight.all.stamped_ts > replica->applied.last_commit_ts
+               ? RANGE_FLIGHT_IN_LOG
+               : RANGE_FLIGHT_NONE;
+}
+
 enum range_flight range_in_flight(const struct range_replica *replica, const struct slice *keys,
                                   uint32_t count) {
     const struct range_worker *worker = replica->worker;
     const struct range_in_flight *own = &replica->commands->in_flight;
     const uint64_t applied_ts = replica->applied.last_commit_ts;
-    const bool has_asked = own->all.waiting > 0 && worker->oracle.answered < worker->oracle.asked;
+    const bool has_asked = awaits_timestamp(replica);
     const bool has_logged = own->all.stamped_ts > applied_ts;
     if (!has_asked && !has_logged) return RANGE_FLIGHT_NONE;
     if (has_asked && own->spans.waiting > 0) return RANGE_FLIGHT_ASKED;

@@ -221,6 +221,7 @@ enum range_flight {
 void range_in_flight_note(struct range_pending *pending, const struct txn_command *command);
 enum range_flight range_in_flight(const struct range_replica *replica, const struct slice *keys,
                                   uint32_t count);
+enum range_flight range_in_flight_of_all(const struct range_replica *replica);
 /* Whether the slots of the replica's present worker have all of its writes. */
 bool range_in_flight_is_listed(const struct range_replica *replica);
 /* For any thread that has entered the replica's permit. These also count the writes whose

@@ -439,10 +439,11 @@ static void admit_claim(const struct admission *call) {
         range_update_locks_claim(make_pending(call, RANGE_PENDING_CLAIM), &call->request);
 }
 
-/* Scans of the newest state, and reads that any replica might serve, promise no order against
+/* Scans by range, and reads that any replica might serve, promise no order against
  * other ranges. A request's record does not depend on the other writes of its anchor. */
 static enum range_flight flight_before(const struct admission *call) {
     const struct range_request *request = &call->request;
+    if (request->is_ordered) return range_in_flight_of_all(call->replica);
     if (request->kind != RANGE_GET || request->follower || request->read_mode == RANGE_READ_STALE ||
         request->record_id.len > 0)
         return RANGE_FLIGHT_NONE;

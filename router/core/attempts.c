@@ -32,6 +32,7 @@ static void fill_scan(const struct router_part *part, struct range_request *requ
     request->start = call->piece_start;
     request->end = call->piece_end;
     request->reverse = call->reverse;
+    request->is_ordered = router_scan_is_undated(call);
     request->keys_only = call->keys_only;
     request->count_only = call->count_only;
     request->sample_bytes = call->sample_bytes;

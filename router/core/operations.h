@@ -43,6 +43,7 @@ void router_scan_fit(struct router_part *part, const struct route *route);
 bool router_scan_answer_instead(struct router_call *call);
 /* Drops what it has read, and returns its new part. */
 struct router_part *router_scan_start_over(struct router_call *call);
+bool router_scan_is_undated(const struct router_call *call);
 /* Answers with what was read so far. False: that is nothing. */
 bool router_scan_answer_early(struct router_call *call);
 enum status router_scan_reply(struct router_part *part, const struct range_reply *reply) MUST_CHECK;

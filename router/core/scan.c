@@ -4,6 +4,9 @@
  * all of them are one consistent cut, and so are the pages that follow at the same
  * timestamp. Where ranges have few rows, the next ones are asked ahead (scan_ahead.h).
  *
+ * A scan that `may_be_undated` first asks for the newest rows, as a get does, which takes no
+ * timestamp. If that one piece is not all that it wants, it begins again as a snapshot.
+ *
  * A node ends a piece early when it has looked at much, live or not (range/limits.h). If there was
  * any row in it, the page ends there: so the rows that a page has of one range are of one instant.
  * Else the scan goes on, and answers at the deadline with what it has, and where to go on: so a
@@ -36,6 +39,19 @@ static bool check_bounds(struct router_call *call, const struct router_request *
     return sound;
 }
 
+static bool may_be_one_piece(const struct router_call *call) {
+    if (call->count_only || call->sample_bytes > 0 ||
+        !router_has(call->router, FEATURE_BATCH_PARTS))
+        return false;
+    if (call->row_limit < RANGE_SCAN_ROWS_MAX) return true;
+    const struct route *first = route_cache_find(&call->router->cache, call->start);
+    return first && first == route_cache_find_before(&call->router->cache, call->end);
+}
+
+bool router_scan_is_undated(const struct router_call *call) {
+    return call->read_mode == RANGE_READ_LINEARIZABLE && !call->per_range;
+}
+
 bool router_scan_begin(struct router_call *call, const struct router_request *request) {
     if (!check_bounds(call, request)) return false;
     call->read_mode = request->read_mode;
@@ -55,6 +71,7 @@ bool router_scan_begin(struct router_call *call, const struct router_request *re
     call->with_meta = request->with_meta;
     call->row_limit = limit_or_max(request->row_limit, RANGE_SCAN_ROWS_MAX);
     call->byte_limit = limit_or_max(request->byte_limit, RANGE_REPLY_BYTES_MAX);
+    if (request->may_be_undated && may_be_one_piece(call)) return true;
     /* Not only when a second page shows: to read the first twice may outlast every deadline. */
     (void)router_call_make_snapshot(call); /* its mode tells */
     return true;
@@ -125,11 +142,20 @@ static bool rows_are_sound(const struct router_call *call, const struct range_re
     return true;
 }
 
+static bool is_last_piece(const struct router_call *call) {
+    return call->reverse ? slice_equal(call->piece_start, call->start)
+                         : slice_equal(call->piece_end, call->end);
+}
+
+static bool is_all_that_is_wanted(const struct router_call *call, const struct range_reply *reply) {
+    if (!reply->more && is_last_piece(call)) return true;
+    return reply->row_count == call->row_limit && call->row_limit < RANGE_SCAN_ROWS_MAX;
+}
+
 /* What remains begins after (reverse: ends before) what this reply covers. False: nothing remains.
  */
 static bool advance(struct router_call *call, const struct range_reply *reply) {
-    bool last = call->reverse ? slice_equal(call->piece_start, call->start)
-                              : slice_equal(call->piece_end, call->end);
+    bool last = is_last_piece(call);
     struct slice *front = call->reverse ? &call->end : &call->start;
     if (reply->more)
         *front = arena_copy(&call->arena, reply->resume);
@@ -230,6 +256,12 @@ static bool is_page_due(const struct router_call *call) {
 enum status router_scan_reply(struct router_part *part, const struct range_reply *reply) {
     struct router_call *call = part->call;
     if (!rows_are_sound(call, reply)) return STATUS_CORRUPTION;
+    if (router_scan_is_undated(call) && !is_all_that_is_wanted(call, reply)) {
+        ASSERT(!call->advanced);
+        (void)router_call_make_snapshot(call); /* its mode has told */
+        router_part_ready(part);
+        return STATUS_OK;
+    }
     size_t bytes = bytes_of(reply);
     /* A piece has one row at least, whatever room was left for it. */
     if (call->row_count > 0 && call->row_bytes + bytes > call->byte_limit) {

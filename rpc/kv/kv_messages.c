@@ -218,7 +218,10 @@ static bool read_scan(const Flotilla__V1__ScanRequest *scan, struct router_reque
     request->with_meta = scan->with_leases;
     request->row_limit = scan->row_limit;
     request->byte_limit = scan->byte_limit;
-    return read_mode(scan->mode, scan->at, scan->max_age_ms, request, error) &&
+    request->may_be_undated = scan->mode == FLOTILLA__V1__READ_MODE__READ_MODE_PART;
+    const Flotilla__V1__ReadMode mode =
+        request->may_be_undated ? FLOTILLA__V1__READ_MODE__READ_MODE_LINEARIZABLE : scan->mode;
+    return read_mode(mode, scan->at, scan->max_age_ms, request, error) &&
            read_page_token(rpc_slice_from_bytes(scan->page_token), request, error);
 }
 

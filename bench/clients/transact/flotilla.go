@@ -60,8 +60,17 @@ func (s flotillaStore) fill(rows []row) {
 }
 
 func (s flotillaStore) scan(start, end string, limit int, visit func(row)) {
-	found := s.db.Scan(ctx, flotilla.Span{Start: start, End: end},
-		&flotilla.ScanOptions{Limit: uint32(limit)})
+	span := flotilla.Span{Start: start, End: end}
+	options := &flotilla.ScanOptions{Limit: uint32(limit)}
+	if limit <= scanRowsMax {
+		found, err := s.db.GetSpan(ctx, span, options)
+		check(err)
+		for _, each := range found {
+			visit(row{each.Key, each.Value})
+		}
+		return
+	}
+	found := s.db.Scan(ctx, span, options)
 	for found.Next() {
 		each := found.Row()
 		visit(row{each.Key, each.Value})

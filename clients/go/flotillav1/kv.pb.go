@@ -53,6 +53,9 @@ const (
 	ReadMode_READ_MODE_DATED ReadMode = 5
 	// Of BatchGet, for client libraries that cut a batch by leaders. As READ_MODE_DATED, but `until`
 	// may be of any age, so it needs no timestamp.
+	// Of Scan, for callers who want `row_limit` rows at most, and no `as_of`. As READ_MODE_LINEARIZABLE,
+	// but a page that ends the span or reaches that limit may lack `as_of`, and then needs no timestamp.
+	// Its next_page_token begins a new moment.
 	ReadMode_READ_MODE_PART ReadMode = 6
 )
 

@@ -346,7 +346,7 @@ static bool request_of(struct txn_session *session, const Flotilla__V1__Transact
     if (request.op == ROUTER_SCAN && step->scan->page_token.len > 0)
         request.read_mode = RANGE_READ_LINEARIZABLE; /* the token names the snapshot */
     if (request.read_mode != RANGE_READ_LINEARIZABLE || request.follower || request.per_range ||
-        request.is_dated || request.claim) {
+        request.is_dated || request.may_be_undated || request.claim) {
         buf_printf(error,
                    "a transaction reads its snapshot: leave out mode, at, per_range and claim");
         return false;

@@ -29,6 +29,19 @@ Test(range_in_flight, a_get_waits_from_the_request_for_the_timestamp_on) {
     expect_value(written, "new");
 }
 
+Test(range_in_flight, an_ordered_scan_waits_for_a_key_that_does_not_exist_yet) {
+    start_with_old_values();
+    solo.oracle_held = true;
+    solo_ask(solo_put("aa", "new"));
+    struct range_request scan = solo_scan("a", "c");
+    scan.is_ordered = true;
+    const struct range_reply *page = solo_ask(scan);
+    SOLO_EXPECT(page, SOLO_WAITS);
+    solo_resume();
+    SOLO_EXPECT(page, RANGE_REPLY_OK);
+    cr_assert_eq(page->row_count, 3);
+}
+
 Test(range_in_flight, a_get_waits_for_the_log_although_the_writer_has_given_up) {
     start_with_old_values();
     solo_ignore(RAFT_MSG_APPEND);

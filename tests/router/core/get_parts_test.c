@@ -109,3 +109,33 @@ Test(router_get_parts, a_cluster_that_is_not_finalized_reads_a_snapshot) {
     get(all, 4);
     cr_assert_eq(answer.as_of, fake.next_ts - 1);
 }
+
+/* Returns how many requests it took. */
+static uint64_t scan_undated(const char *end, uint32_t row_limit) {
+    const uint64_t before = fake_requests(&fake);
+    fake_submit(&fake,
+                &(struct router_request){.op = ROUTER_SCAN,
+                                         .start = SLICE_LITERAL("a"),
+                                         .end = slice_from_text(end),
+                                         .row_limit = row_limit,
+                                         .narrowed = true,
+                                         .may_be_undated = true},
+                &answer);
+    fake_run(&fake, fake.now_us + FAKE_SECOND);
+    cr_assert(answer.times == 1 && answer.code == ROUTER_OK, "%s", answer.text);
+    return fake_requests(&fake) - before;
+}
+
+Test(router_get_parts, a_scan_is_undated_only_if_one_piece_is_all_that_it_wants) {
+    cr_assert(scan_undated("b", 0) == 1 && answer.as_of == 0, "it ends the span");
+    cr_assert(scan_undated("z", 1) == 1 && answer.as_of == 0, "it reaches the limit");
+    cr_assert(scan_undated("i", 5) == 3 && answer.as_of > 0, "it begins again");
+    cr_assert_str_eq(answer.rows, "a=1,h=2,");
+    cr_assert(scan_undated("i", 0) == 2 && answer.as_of > 0, "it does not try in vain");
+}
+
+Test(router_get_parts, a_cluster_that_is_not_finalized_dates_every_scan) {
+    fake_new_router(&fake);
+    router_set_cluster_version(fake.router, CLUSTER_VERSION_OLDEST);
+    cr_assert(scan_undated("b", 1) == 1 && answer.as_of > 0);
+}

@@ -363,7 +363,10 @@ static void send_operation(struct client *client) {
     sending->command.ops = sending->ops;
     sending->request.command = &sending->command;
     /* Snapshots are the auditor's and the bank's. But only registers are deleted. */
-    sending->request.per_range = operation->kind != OPERATION_READ || operation->number % 2 == 0;
+    sending->request.may_be_undated = operation->kind == OPERATION_SCAN;
+    sending->request.per_range =
+        (operation->kind != OPERATION_READ && operation->kind != OPERATION_SCAN) ||
+        operation->number % 2 == 0;
     if (sim->config.leases_fail ? !operation->unjudged : sim_chance(sim, 200))
         sending->request.read_mode = RANGE_READ_INDEX;
     else

@@ -96,6 +96,7 @@ struct call_rules {
     bool part;           /* of a transaction: it may be asked twice, and tells of what was */
     bool of_follower;    /* it is ordered against snapshots only if a permit answers it */
     bool makes_snapshot; /* a read at RANGE_AT_NOW */
+    bool is_ordered;     /* a scan whose rows are judged as those of a get */
     struct buf keys;     /* of a default get, each with its length; else empty */
 };
 

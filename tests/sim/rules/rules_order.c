@@ -5,7 +5,8 @@
  * newest state has none, so it takes place at the greater of two: the newest timestamp granted
  * before it came, and the newest version that it shows. That order agrees with real time. It
  * explains the get unless one of its keys has a further version up to there. A part of a batch
- * must also hold for all the timestamps that its reply names.
+ * must also hold for all the timestamps that its reply names. An undated scan counts as a get of
+ * its rows.
  *
  * Such a version may still be on its way when the get is answered. So each get is judged some
  * hundred gets later, or at the end. */
@@ -81,7 +82,7 @@ void sim_rules_order_get(struct sim *sim, const struct sim_node *node,
     struct decoder keys = decoder_make(slice_from_buf(&call->keys));
     for (uint32_t i = 0; i < reply->row_count; i++) {
         struct shown_key *shown = &sim->rules->shown[sim->rules->shown_total++ % SHOWN_KEPT];
-        const struct slice key = decode_bytes(&keys);
+        const struct slice key = call->is_ordered ? reply->rows[i].key : decode_bytes(&keys);
         ASSERT(!keys.failed);
         if (reply->is_part && reply->rows[i].version == 0 &&
             had_value_between(node, key, reply->since_ts, reply->as_of))

@@ -339,6 +339,7 @@ void sim_rules_requests(struct sim *sim, const struct sim_node *node, const stru
                      sim->rules->ranges[sim_range_slot(sim, range_id)].applied_count,
             .floor_ts = sim->rules->last_timestamp,
             .of_follower = request.follower,
+            .is_ordered = request.is_ordered,
             .makes_snapshot = request.read_mode == RANGE_READ_AT && request.at == RANGE_AT_NOW,
             .keys = keys_of_default_get(slot->keys, &request),
             .part = request.kind == RANGE_WRITE && is_part(request.command, &arena)};
@@ -360,7 +361,8 @@ static void check_read(struct sim *sim, const struct sim_node *node, const struc
     const struct range_replica *replica = sim_replica_on(node, call->range_id);
     if (!replica) return; /* removed in the turn that served it */
     if (sim->rules->takes_requests) sim_rules_permitted(sim, node, replica, call, reply);
-    if (call->keys.len > 0 && (!call->of_follower || sim->rules->takes_requests))
+    if (call->is_ordered ||
+        (call->keys.len > 0 && (!call->of_follower || sim->rules->takes_requests)))
         sim_rules_order_get(sim, node, replica, call, reply);
     if (call->makes_snapshot && range_store_role(node->store) != CLUSTER_STANDBY)
         sim_rules_order_snapshot(sim, node, call, reply);
