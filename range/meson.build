@@ -9,6 +9,7 @@ range_sources = files(
   'admin/membership.c',
   'admin/orders.c',
   'apply/apply_queue.c',
+  'apply/load_turns.c',
   'apply/positions.c',
   'caches/cache_loan.c',
   'caches/passes.c',

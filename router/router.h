@@ -279,6 +279,7 @@ struct router_reply {
     uint64_t count; /* SCAN, count_only: of the keys up to `resume` */
     bool more; /* SCAN: a limit or the deadline ended it, perhaps before any row; go on at `resume`
                 */
+    bool takes_loads;         /* SCAN, `may_be_undated`: as in ScanResponse */
     uint32_t ranges_left;     /* SCAN, more: about how many ranges the rest lies in; 0: unknown */
     uint32_t cluster_version; /* SCAN: as far as the router knows */
     /* READ_AT: the timestamp of the cut. Stale reads: every write of the ranges read up to this

@@ -72,22 +72,22 @@ void library_bounds_done(struct library_bounds *bounds) {
 }
 
 static void on_first_key(void *ctx, const struct router_reply *reply) {
-    *(bool *)ctx = reply->code == ROUTER_OK && reply->row_count == 0 && !reply->more;
+    *(bool *)ctx =
+        reply->code == ROUTER_OK && reply->takes_loads && reply->row_count == 0 && !reply->more;
 }
 
-bool library_span_is_empty(struct library_client *client, struct slice least, struct slice greatest,
-                           uint64_t timeout_us) {
+bool library_span_takes_load(struct library_client *client, struct slice least,
+                             struct slice greatest, uint64_t timeout_us) {
     struct buf end = buf_from_slice(greatest);
     buf_append_byte(&end, 0);
     const struct router_request scan = {.op = ROUTER_SCAN,
-                                        .read_mode = RANGE_READ_AT,
-                                        .at = RANGE_AT_NOW,
+                                        .may_be_undated = true,
                                         .start = least,
                                         .end = slice_from_buf(&end),
                                         .keys_only = true,
                                         .row_limit = 1};
-    bool is_empty = false;
-    library_read(client, &scan, timeout_us / TIMEOUT_DIVISOR, on_first_key, &is_empty);
+    bool takes_load = false;
+    library_read(client, &scan, timeout_us / TIMEOUT_DIVISOR, on_first_key, &takes_load);
     buf_done(&end);
-    return is_empty;
+    return takes_load;
 }

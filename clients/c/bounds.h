@@ -25,8 +25,9 @@ size_t library_bounds_rank(const struct library_bounds *bounds, struct slice key
 void library_bounds_add(struct library_bounds *bounds, struct slice key); /* copies */
 void library_bounds_done(struct library_bounds *bounds); /* it knows none afterwards */
 
-/* Whether a scan finds no key from `least` to `greatest`. Also a hint: false after any failure. */
-bool library_span_is_empty(struct library_client *client, struct slice least, struct slice greatest,
-                           uint64_t timeout_us);
+/* Whether a scan finds no key from `least` to `greatest`, and no other writers at their node. Also
+ * a hint: false after any failure. */
+bool library_span_takes_load(struct library_client *client, struct slice least,
+                             struct slice greatest, uint64_t timeout_us);
 
 #endif

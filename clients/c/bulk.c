@@ -63,7 +63,7 @@ static void cut_piece(struct bulk *bulk) {
     const bool is_load =
         (piece->count > LIBRARY_SMALL_BATCH.rows || piece->bytes > LIBRARY_SMALL_BATCH.bytes) &&
         !bounds.has_failed && !bulk->has_expiry &&
-        library_span_is_empty(bulk->db->client, least, greatest, bulk->timeout_us);
+        library_span_takes_load(bulk->db->client, least, greatest, bulk->timeout_us);
     library_piece_cut(piece, &bounds, is_load ? LIBRARY_LOAD : LIBRARY_SMALL_BATCH);
     library_bounds_done(&bounds);
 }

@@ -65,8 +65,8 @@ static bool propose_small_parts(struct sending *sending, const struct library_pa
     for (uint32_t i = 0; i < whole->op_count; i++) {
         if (size.rows == LIBRARY_SMALL_BATCH.rows || size.bytes >= LIBRARY_SMALL_BATCH.bytes) {
             if (!is_decided &&
-                library_span_is_empty(parts->questions.client, whole->ops[0].key,
-                                      whole->ops[whole->op_count - 1].key, write->timeout_us))
+                library_span_takes_load(parts->questions.client, whole->ops[0].key,
+                                        whole->ops[whole->op_count - 1].key, write->timeout_us))
                 return false;
             is_decided = is_cut = true;
             sending->plan[i / 8] |= (uint8_t)(1U << i % 8);
@@ -282,9 +282,10 @@ void library_parts_write(struct library_parts *parts, struct library_batch *batc
         if (propose_small_parts(&all[i], parts) || crosses_ranges) all[i].step = STEP_PLAN;
     }
     for (bool is_over = false; !is_over;) {
-        struct round round = {.rows_max = count * LIBRARY_SMALL_BATCH.rows};
+        struct round round = {0};
         is_over = true;
         for (uint32_t i = 0; i < count; i++) {
+            round.rows_max = round.rows + LIBRARY_SMALL_BATCH.rows; /* so all ranges get work */
             if (round.count < LIBRARY_WRITES_MAX && !waits_for_load(all, &all[i]))
                 add_step(&round, &all[i]);
             is_over = is_over && all[i].step == STEP_NONE;

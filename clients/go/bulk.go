@@ -251,7 +251,7 @@ func (c *Client) batchesOf(ctx context.Context, p *bulkPiece,
 	sort.Strings(keys)
 	rowsMax, bytesMax := bulkBatchRows, bulkBatchBytes
 	exceedsABatch := len(keys) > rowsMax || len(keys) > 1 && total > bytesMax
-	if exceedsABatch && c.isKnownEmpty(ctx, keys[0], keys[len(keys)-1]) {
+	if exceedsABatch && c.takesLoad(ctx, keys[0], keys[len(keys)-1]) {
 		rowsMax, bytesMax = bulkLoadRows, bulkLoadBytes
 	}
 	bounds := c.rangeBounds(ctx, keys[0], keys[len(keys)-1])

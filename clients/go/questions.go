@@ -93,19 +93,19 @@ func (c *Client) rangeBounds(ctx context.Context, least, greatest string) (bound
 	return bounds
 }
 
-// isKnownEmpty says whether one short scan shows that there is no key from least up to greatest.
+// takesLoad says whether a scan finds no key from least up to greatest, and no other writers.
 // An error says no: the user may lack the permission to read, and a write reports all else.
-func (c *Client) isKnownEmpty(ctx context.Context, least, greatest string) bool {
+func (c *Client) takesLoad(ctx context.Context, least, greatest string) bool {
 	reply, err := c.trying(ctx, c.hintTimeout(ctx)).piped(&kv.PipeCall{
 		Request: &kv.PipeCall_Scan{Scan: &kv.ScanRequest{
 			Start:    []byte(least),
 			End:      []byte(greatest + "\x00"),
-			Mode:     Snapshot,
+			Mode:     kv.ReadMode_READ_MODE_PART,
 			KeysOnly: true,
 			RowLimit: 1,
 		}}})
 	page := reply.GetScan()
-	return err == nil && page != nil && len(page.Rows) == 0 && !page.More
+	return err == nil && page.GetTakesLoads() && len(page.Rows) == 0 && !page.More
 }
 
 // hintTimeout limits a question that comes before a write. A cluster that does not answer should

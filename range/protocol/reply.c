@@ -4,9 +4,9 @@
  *     GET                   row_count varint ‖ (version varint ‖ value, only when version > 0)* ‖
  *                           as_of varint, only when the reply is dated ‖ since_ts varint, only of
  *                           a part of a batch
- *     SCAN                  flags u8 (bit 0 more) ‖ resume key, only when there is more ‖
- *                           row_count varint ‖ (key ‖ version varint ‖ value)* ‖ as_of varint,
- *                           only when the reply is dated
+ *     SCAN                  flags u8 (bit 0 more, bit 1 takes loads) ‖ resume key, only when there
+ *                           is more ‖ row_count varint ‖ (key ‖ version varint ‖ value)* ‖ as_of
+ *                           varint, only when the reply is dated
  *     WRITE                 outcome (layout in txn/outcome.c)
  *     TRANSFER              nothing
  *     CHANGE_REPLICAS       descriptor
@@ -47,6 +47,7 @@
 
 #define CODE_SHORT_KEYS 0x80U
 #define REPLY_MORE 1U
+#define REPLY_TAKES_LOADS 2U
 #define OPTION_DEADLINES 8U
 /* As `until` of a compacted answer. */
 #define UNTIL_BROKEN 1U
@@ -84,7 +85,9 @@ static void encode_rows(struct buf *frame, const struct range_reply *reply) {
                              (reply->count_only ? OPTION_COUNT_ONLY : 0) |
                              (with_deadlines ? OPTION_DEADLINES : 0));
     }
-    if (scan) encode_u8(frame, reply->more ? REPLY_MORE : 0);
+    if (scan)
+        encode_u8(frame,
+                  (reply->more ? REPLY_MORE : 0) | (reply->takes_loads ? REPLY_TAKES_LOADS : 0));
     if (scan && reply->more) encode_bytes(frame, reply->resume);
     if (reply->count_only) encode_varint(frame, reply->count);
     encode_varint(frame, reply->row_count);
@@ -223,7 +226,8 @@ static void decode_rows(struct decoder *in, struct arena *arena, bool with_deadl
     bool scan = reply->kind == RANGE_SCAN;
     if (scan) {
         uint8_t flags = decode_u8(in);
-        if (flags > REPLY_MORE) in->failed = true;
+        if (flags > (REPLY_MORE | REPLY_TAKES_LOADS)) in->failed = true;
+        reply->takes_loads = flags & REPLY_TAKES_LOADS;
         reply->more = flags & REPLY_MORE;
         if (reply->more) reply->resume = decode_bytes(in);
         if (reply->more && reply->resume.len == 0) in->failed = true; /* everything ends there */

@@ -228,7 +228,8 @@ struct range_reply {
     };
     uint32_t row_count; /* GET: one per key, see RANGE_REPLY_BYTES_MAX; SCAN */
     struct range_row *rows;
-    bool more; /* SCAN: a limit ended it, and there may be more, from `resume` on */
+    bool more;        /* SCAN: a limit ended it, and there may be more, from `resume` on */
+    bool takes_loads; /* SCAN that `is_ordered`: the node has no writers whom a load would slow */
     bool with_meta, count_only; /* GET, SCAN: as it was asked */
     bool dated;                 /* GET, SCAN: it was asked for as a stale read or at a timestamp */
     uint64_t as_of; /* dated: every write of the range up to this commit timestamp is shown, and

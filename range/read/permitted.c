@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "range/apply/apply.h"
 #include "range/expiring/expiring.h"
 #include "range/inbox/inbox.h"
 #include "range/metrics.h"
@@ -114,6 +115,8 @@ static bool scan(struct visit *visit, struct range_permit *permit,
                         &lock))
         return false;
     plan.at = read_ts(request);
+    reply->takes_loads =
+        request->is_ordered && !range_store_has_writers(visit->store, visit->now_us);
     if (!range_table_scan(&permit->table, &plan, &visit->arena, reply, &steps)) {
         visit->steps += plan.row_limit; /* it may have walked so far */
         return false;

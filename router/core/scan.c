@@ -66,6 +66,7 @@ bool router_scan_begin(struct router_call *call, const struct router_request *re
     call->keys_only = request->keys_only;
     call->count_only = request->count_only;
     call->count = 0;
+    call->takes_loads = false;
     call->page_us = request->page_us;
     call->sample_bytes = request->sample_bytes;
     call->with_meta = request->with_meta;
@@ -221,6 +222,7 @@ static void answer(struct router_call *call, const struct range_row *rows, uint3
                                 .rows = rows,
                                 .count = call->count,
                                 .more = more,
+                                .takes_loads = call->takes_loads,
                                 .cluster_version = call->router->cluster_version,
                                 .as_of = call->as_of};
     if (more) done.resume = call->reverse ? call->end : call->start;
@@ -256,6 +258,7 @@ static bool is_page_due(const struct router_call *call) {
 enum status router_scan_reply(struct router_part *part, const struct range_reply *reply) {
     struct router_call *call = part->call;
     if (!rows_are_sound(call, reply)) return STATUS_CORRUPTION;
+    if (router_scan_is_undated(call)) call->takes_loads = reply->takes_loads;
     if (router_scan_is_undated(call) && !is_all_that_is_wanted(call, reply)) {
         ASSERT(!call->advanced);
         (void)router_call_make_snapshot(call); /* its mode has told */

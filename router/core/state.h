@@ -310,6 +310,7 @@ struct router_call {
     struct slice piece_start, piece_end; /* as last sent */
     struct slice from;                   /* the bound at which the page began */
     bool advanced;                       /* a part of [start, end) is done with */
+    bool takes_loads;                    /* so the first range has said */
     bool reverse, keys_only;
     bool narrowed; /* of any kind of call: it does not see reserved rows */
     bool count_only;

@@ -153,6 +153,7 @@ static uint64_t moment(const struct router_request *request) {
 }
 
 static Flotilla__V1__ReadMode mode_of(const struct router_request *request) {
+    if (request->may_be_undated) return FLOTILLA__V1__READ_MODE__READ_MODE_PART;
     if (request->is_dated) return FLOTILLA__V1__READ_MODE__READ_MODE_DATED;
     if (request->follower && request->at != RANGE_AT_NOW)
         return FLOTILLA__V1__READ_MODE__READ_MODE_FOLLOWER;
@@ -286,6 +287,7 @@ static void read_rows(struct arena *arena, const Flotilla__V1__ScanResponse *sca
     reply->more = scan->more;
     if (scan->more) reply->resume = rpc_slice_from_bytes(scan->resume);
     reply->ranges_left = scan->ranges_left;
+    reply->takes_loads = scan->takes_loads;
     reply->cluster_version = scan->cluster_version;
     reply->as_of = scan->as_of;
 }

@@ -524,6 +524,7 @@ static Flotilla__V1__ScanResponse *write_rows(struct arena *arena,
     if (reply->more) response->resume = rpc_bytes_from_slice(reply->resume);
     if (reply->more) response->next_page_token = write_page_token(arena, reply);
     response->ranges_left = reply->ranges_left;
+    response->takes_loads = reply->takes_loads;
     response->cluster_version = reply->cluster_version;
     response->as_of = reply->as_of;
     response->n_rows = reply->row_count;

@@ -44,7 +44,7 @@ interface Put {
 
 type Write = (steps: OperationStep[]) => Promise<unknown>;
 type Bounds = (least: Buffer, greatest: Buffer) => Promise<Buffer[]>;
-type IsEmpty = (least: Buffer, greatest: Buffer) => Promise<boolean>;
+type TakesLoad = (least: Buffer, greatest: Buffer) => Promise<boolean>;
 
 function isPair(row: Pair | BulkRow): row is Pair {
   return Array.isArray(row) && (row as unknown[]).length === 2;
@@ -90,11 +90,11 @@ class Piece {
     this.bytes += key.length + value.length;
   }
 
-  async batches(boundsOf: Bounds, isEmpty: IsEmpty): Promise<OperationStep[][]> {
+  async batches(boundsOf: Bounds, takesLoad: TakesLoad): Promise<OperationStep[][]> {
     const rows = [...this.puts].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, put]) => put);
     if (rows.length === 0) return [];
     const [least, greatest] = [rows[0].key, rows[rows.length - 1].key];
-    const isLoad = exceedsABatch(rows) && await isEmpty(least, greatest);
+    const isLoad = exceedsABatch(rows) && await takesLoad(least, greatest);
     const [rowsMax, bytesMax] = isLoad ? [LOAD_ROWS, LOAD_BYTES] : [BATCH_ROWS, BATCH_BYTES];
     const bounds = await boundsOf(least, greatest);
     const batches: OperationStep[][] = [];
@@ -144,7 +144,7 @@ class Writer {
 
   constructor(
     private readonly write: Write, private readonly bounds: Bounds,
-    private readonly isEmpty: IsEmpty, private readonly ttlMs?: number,
+    private readonly takesLoad: TakesLoad, private readonly ttlMs?: number,
   ) {}
 
   add(row: Pair | BulkRow): void {
@@ -172,7 +172,7 @@ class Writer {
     await earlier;
     if (this.failure) return;
     try {
-      await writeAll(this.write, await piece.batches(this.bounds, this.isEmpty));
+      await writeAll(this.write, await piece.batches(this.bounds, this.takesLoad));
       this.written += piece.rows;
     } catch (cause) {
       this.failure = { cause };
@@ -186,12 +186,12 @@ function incomplete(written: number, state: string, cause: unknown): Incomplete 
 }
 
 export async function putBulk(
-  write: Write, bounds: Bounds, isEmpty: IsEmpty, rows: BulkRows, ttlMs?: number,
+  write: Write, bounds: Bounds, takesLoad: TakesLoad, rows: BulkRows, ttlMs?: number,
 ): Promise<number> {
   if (!(Symbol.iterator in Object(rows) || Symbol.asyncIterator in Object(rows))) {
     throw new TypeError("expected an iterable of [key, value], such as Object.entries(values)");
   }
-  const writer = new Writer(write, bounds, isEmpty, ttlMs === undefined ? ttlMs : toTtlMs(ttlMs));
+  const writer = new Writer(write, bounds, takesLoad, ttlMs === undefined ? ttlMs : toTtlMs(ttlMs));
   let badRow: { cause: unknown } | undefined;
   try {
     for await (const row of rows) {

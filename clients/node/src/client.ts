@@ -345,7 +345,7 @@ export class Client {
     return putBulk(
       (steps) => this.write(steps, call),
       (least, greatest) => questions.rangeBounds(this.session, least, greatest, call),
-      (least, greatest) => questions.isKnownEmpty(this.session, least, greatest, call),
+      (least, greatest) => questions.takesLoad(this.session, least, greatest, call),
       rows, options.ttlMs);
   }
 

@@ -74,17 +74,17 @@ export async function rangeBounds(
   return bounds;
 }
 
-/** Whether one short scan shows that there is no key from `least` up to `greatest`. */
-export async function isKnownEmpty(
+/** Whether a scan finds no key from `least` up to `greatest`, and no other writers. */
+export async function takesLoad(
   session: Session, least: Buffer, greatest: Buffer, options: CallOptions,
 ): Promise<boolean> {
   const end = Buffer.concat([greatest, Buffer.of(0)]);
   const timeoutMs = Math.ceil((options.timeoutMs ?? session.timeoutMs) / 4); // as in rangeBounds
   try {
     const { scan } = await session.piped(
-      { scan: { start: least, end, keysOnly: true, rowLimit: 1, mode: "READ_MODE_SNAPSHOT" } },
+      { scan: { start: least, end, keysOnly: true, rowLimit: 1, mode: "READ_MODE_PART" } },
       session.reading({ ...options, timeoutMs }));
-    return scan?.rows.length === 0 && !scan.more;
+    return scan?.takesLoads === true && scan.rows.length === 0 && !scan.more;
   } catch {
     return false; // The user may lack the permission to read. A write reports all else.
   }

@@ -80,13 +80,13 @@ class BulkPut:
 
     def __init__(self, write: Callable[..., Awaitable[object]],
                  bounds: Callable[[bytes, bytes], Awaitable[list[bytes]]],
-                 is_empty: Callable[[bytes, bytes], Awaitable[bool]], ttl: float | None) -> None:
+                 takes_load: Callable[[bytes, bytes], Awaitable[bool]], ttl: float | None) -> None:
         self._ttl_ms = 0 if ttl is None else to_ttl_ms(ttl)
         if 0 < self._ttl_ms < 1000:  # a batch that is refused would make the call Incomplete
             raise Invalid(f"a time to live is at least 1 second, not {ttl}")
         self.written = 0
         self.has_ended = False
-        self._write, self._bounds, self._is_empty = write, bounds, is_empty
+        self._write, self._bounds, self._takes_load = write, bounds, takes_load
         self._rows: list[Put] = []  # of the piece, with superseded ones
         self._gathered_bytes = self._removed_bytes = 0  # of all pieces so far
         # This stays in the past while the timer writes, so that gathering stops at the next row.
@@ -165,7 +165,7 @@ class BulkPut:
         values = {key: value for key, value, _ in rows}
         deadlines_ms = {key: deadline_ms for key, _, deadline_ms in rows}
         least, greatest = min(values), max(values)
-        is_load = exceeds_a_batch(values) and await self._is_empty(least, greatest)
+        is_load = exceeds_a_batch(values) and await self._takes_load(least, greatest)
         batches = batches_of(values, await self._bounds(least, greatest), is_load)
         failures: list[Error] = []
 

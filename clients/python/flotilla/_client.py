@@ -293,7 +293,7 @@ class AsyncClient:
         return bulk.BulkPut(
             functools.partial(self.write, timeout=timeout),
             functools.partial(questions.range_bounds, self._session, timeout=timeout),
-            functools.partial(questions.is_known_empty, self._session, timeout=timeout), ttl)
+            functools.partial(questions.takes_load, self._session, timeout=timeout), ttl)
 
     async def delete_span(self, prefix: Data | None = None, *, start: Data | None = None,
                           end: Data | None = None, everything: bool = False,

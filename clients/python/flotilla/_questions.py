@@ -69,17 +69,17 @@ async def range_bounds(session: Session, least: bytes, greatest: bytes,
     return bounds
 
 
-async def is_known_empty(session: Session, least: bytes, greatest: bytes,
-                         timeout: float | None) -> bool:
-    """Whether one short scan shows that there is no key from `least` up to `greatest`."""
+async def takes_load(session: Session, least: bytes, greatest: bytes,
+                     timeout: float | None) -> bool:
+    """Whether a scan finds no key from `least` up to `greatest`, and no other writers."""
     request = kv.ScanRequest(start=least, end=greatest + b"\0", keys_only=True, row_limit=1,
-                             mode=kv.READ_MODE_SNAPSHOT)
+                             mode=kv.READ_MODE_PART)
     try:
         attempts = session.reading(session.timeout_s(timeout) / 4)  # as in range_bounds
         page = (await session.piped(kv.PipeCall(scan=request), attempts)).scan
     except Error:
         return False  # the user may lack the permission to read; a write reports all else
-    return not page.rows and not page.more
+    return page.takes_loads and not page.rows and not page.more
 
 
 async def current_version(session: Session, timeout: float | None) -> int:

@@ -52,9 +52,14 @@ withClient("a bulk put says what is written", async (db, key) => {
   }
 });
 
+// The node takes loads once the writes of earlier tests lie a second back.
 withClient("a bulk put writes batches that can become tables", async (db, key) => {
-  await db.putBulk(range(2500).map((i) => [key + i, Buffer.alloc(1000)]));
-  assert.equal(new Set((await db.scan(key).toArray()).map((row) => row.version)).size, 1);
+  for (const prefix of range(100).map((number) => `${key}${number}/`)) {
+    await db.putBulk(range(2500).map((i) => [prefix + i, Buffer.alloc(100)]));
+    if (new Set((await db.scan(prefix).toArray()).map((row) => row.version)).size === 1) return;
+    await sleep(100);
+  }
+  assert.fail("the batches stay small");
 });
 
 withClient("a bulk put writes small batches among live keys", async (db, key) => {

@@ -12,6 +12,7 @@ import sys
 import time
 import unittest
 import unittest.mock
+import uuid
 from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
@@ -152,12 +153,24 @@ class Loading(unittest.TestCase):
         self.assertEqual(asyncio.run(load()), (25, 25))
         self.assertEqual(self.stored("async/"), dict(first + second))
 
+    def batches_of_a_put(self, count: int, size: int) -> list[int]:
+        prefix = f"e{uuid.uuid4().hex[:8]}/"
+        with unittest.mock.patch("flotilla._bulk.PIECE_WAIT_S", 600):
+            self.db.put_bulk((key, bytes(size)) for key, _ in shuffled(prefix, count))
+        return list(collections.Counter(row.version for row in self.db.scan(prefix)).values())
+
     def test_a_bulk_put_writes_batches_that_can_become_tables(self) -> None:
-        self.enterContext(unittest.mock.patch("flotilla._bulk.PIECE_WAIT_S", 600))
-        for prefix, size, batches in ("rows/", 1, [8000, 500]), ("size/", 8192, [512, 88]):
-            self.db.put_bulk((key, bytes(size)) for key, _ in shuffled(prefix, sum(batches)))
-            versions = collections.Counter(row.version for row in self.db.scan(prefix))
-            self.assertEqual(list(versions.values()), batches)
+        wait_until("earlier writes are forgotten", lambda: self.batches_of_a_put(1500, 1) == [1500])
+        self.assertEqual(self.batches_of_a_put(8500, 1), [8000, 500])
+        self.assertEqual(self.batches_of_a_put(600, 8192), [512, 88])
+
+    def test_a_bulk_put_writes_small_batches_beside_other_writers(self) -> None:
+        def batches_behind_writes() -> list[int]:
+            for _ in range(20):
+                self.db.put("another key", "")
+            return self.batches_of_a_put(1500, 1)
+
+        wait_until("the batches are small", lambda: batches_behind_writes() == [1000, 500])
 
     def test_a_bulk_put_writes_small_batches_among_live_keys(self) -> None:
         self.enterContext(unittest.mock.patch("flotilla._bulk.PIECE_WAIT_S", 600))

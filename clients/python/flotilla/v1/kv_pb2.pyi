@@ -825,7 +825,7 @@ class ScanRequest(_message.Message):
     def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., reverse: bool = ..., keys_only: bool = ..., row_limit: _Optional[int] = ..., byte_limit: _Optional[int] = ..., mode: _Optional[_Union[ReadMode, str]] = ..., at: _Optional[int] = ..., max_age_ms: _Optional[int] = ..., per_range: bool = ..., page_token: _Optional[bytes] = ..., claim: _Optional[_Union[Claim, _Mapping]] = ..., with_leases: bool = ...) -> None: ...
 
 class ScanResponse(_message.Message):
-    __slots__ = ["as_of", "cluster_version", "more", "next_page_token", "ranges_left", "resume", "rows"]
+    __slots__ = ["as_of", "cluster_version", "more", "next_page_token", "ranges_left", "resume", "rows", "takes_loads"]
     AS_OF_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_VERSION_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
@@ -833,6 +833,7 @@ class ScanResponse(_message.Message):
     RANGES_LEFT_FIELD_NUMBER: _ClassVar[int]
     RESUME_FIELD_NUMBER: _ClassVar[int]
     ROWS_FIELD_NUMBER: _ClassVar[int]
+    TAKES_LOADS_FIELD_NUMBER: _ClassVar[int]
     as_of: int
     cluster_version: int
     more: bool
@@ -840,7 +841,8 @@ class ScanResponse(_message.Message):
     ranges_left: int
     resume: bytes
     rows: _containers.RepeatedCompositeFieldContainer[Row]
-    def __init__(self, rows: _Optional[_Iterable[_Union[Row, _Mapping]]] = ..., more: bool = ..., as_of: _Optional[int] = ..., resume: _Optional[bytes] = ..., next_page_token: _Optional[bytes] = ..., ranges_left: _Optional[int] = ..., cluster_version: _Optional[int] = ...) -> None: ...
+    takes_loads: bool
+    def __init__(self, rows: _Optional[_Iterable[_Union[Row, _Mapping]]] = ..., more: bool = ..., as_of: _Optional[int] = ..., resume: _Optional[bytes] = ..., next_page_token: _Optional[bytes] = ..., ranges_left: _Optional[int] = ..., cluster_version: _Optional[int] = ..., takes_loads: bool = ...) -> None: ...
 
 class SplitKeysRequest(_message.Message):
     __slots__ = ["at_ranges", "end", "parts", "start"]
