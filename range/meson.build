@@ -9,7 +9,7 @@ range_sources = files(
   'admin/membership.c',
   'admin/orders.c',
   'apply/apply_queue.c',
-  'apply/load_turns.c',
+  'apply/writers.c',
   'apply/positions.c',
   'caches/cache_loan.c',
   'caches/passes.c',

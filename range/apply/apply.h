@@ -42,7 +42,7 @@ void range_apply_add(struct range_replica *replica, const struct raft_entry *ent
 /* Somebody needs the replica's newest state, so it gathers nothing for a while. True: it had
  * gathered something, which the next round applies. */
 bool range_apply_keep_up(struct range_replica *replica);
-/* Any thread. Whether small writes come steadily, so that a load would slow them (load_turns.c). */
+/* Any thread. Whether small writes come steadily, so that a load would slow them (writers.c). */
 bool range_store_has_writers(const struct range_store *store, uint64_t now_us);
 /* Whether a round should begin. Followers' jobs wait for a leader's round or the next tick, unless
  * they have `gather_apply_bytes`: a large round costs each command half as much as a small one. */

@@ -151,15 +151,13 @@ void range_apply_hold(struct range_worker *worker, struct range_apply_job *job) 
 }
 
 static bool waits_for_disk(const struct range_apply_job *job) {
-    return job->replica->disk_reads[RANGE_DISK_APPLY] != NULL ||
-           range_load_awaits_turn(job->replica);
+    return job->replica->disk_reads[RANGE_DISK_APPLY] != NULL;
 }
 
 void range_apply_resume(struct range_worker *worker) {
     struct range_worker_applying *apply = worker->applying;
     uint32_t resumed = 0, kept = 0;
     end_due_gatherings(worker);
-    range_load_turns_give(worker);
     for (uint32_t i = 0; i < apply->held_count; i++)
         resumed += waits_for_disk(&apply->held_jobs[i]) ? 0 : 1;
     if (resumed == 0) return;

@@ -46,8 +46,6 @@ struct range_replica_applying {
     uint32_t entry_commands;           /* applied ones of the entry behind state.applied */
     struct range_disk_read *next_load; /* with `lacks_rows`: that command's table, to be made */
     bool lacks_rows;           /* the round holds it at a command whose rows are not cached */
-    bool has_load_turn;        /* load_turns.c: that table may be installed */
-    uint64_t writers_until_us; /* load_turns.c: it has small writes */
     struct list_node in_round; /* worker->applying->round */
     struct list_node in_slot;  /* positions.c: its newest state is only there */
     /* look_ahead.c: commands that were prepared since the last look, and that it has seen. */
@@ -82,19 +80,14 @@ struct range_worker_applying {
     /* Lets other threads have the processor; NULL: there are none. A round does so a few times. */
     void (*give_way)(void);
     uint32_t round_ways_left;
-    uint64_t rests_until_us; /* load_turns.c */
     struct range_positions positions;
 };
 
 /* Whether something of it is waiting. */
 bool range_apply_waits(const struct range_replica *replica);
 
-/* ---- load_turns.c ---- */
-
-void range_load_turns_note_write(struct range_replica *replica, const struct txn_command *command);
-void range_load_turns_note_table(struct range_worker *worker, uint64_t begin_us, uint64_t end_us);
-/* To the held replicas that may go on, once in each turn of the worker. */
-void range_load_turns_give(struct range_worker *worker);
-bool range_load_awaits_turn(const struct range_replica *replica);
+/* writers.c: the command, of so many bytes, has been applied. */
+void range_writers_note(struct range_worker *worker, const struct txn_command *command,
+                        size_t bytes);
 
 #endif

@@ -73,7 +73,7 @@ struct range_store {
     _Atomic bool is_informed;           /* placement has given it the settings and the phase */
     _Atomic bool visit_waits;           /* one worker waits for another (neighbour.c) */
     _Atomic uint64_t issued_ts;         /* the last timestamp that any worker has got; 0: none */
-    _Atomic uint64_t writers_until_us;  /* apply/load_turns.c */
+    _Atomic uint64_t writers_until_us;  /* apply/writers.c */
     _Atomic uint64_t history_held;      /* no safe point passes it; UINT64_MAX: nobody holds it */
     _Atomic uint64_t phase;             /* its number, and the role in the top two bits */
     _Atomic uint64_t moment_ts;         /* of a standby */

@@ -15,7 +15,7 @@ test_sources = files(
   'admin/order_rules_test.c',
   'admin/orders_test.c',
   'admin/replica_goal_test.c',
-  'apply/gather_test.c', 'apply/load_turns_test.c', 'apply/positions_test.c',
+  'apply/gather_test.c', 'apply/writers_test.c', 'apply/positions_test.c',
   'compare/checksum_test.c',
   'compare/compare_test.c',
   'expiring/expiring_test.c',
