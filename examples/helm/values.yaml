@@ -7,8 +7,8 @@ image:
 
 clusterDomain: cluster.local
 
-# `helm install` creates a cluster, unless the namespace has the volumes of one. If a controller or
-# a pipeline installs for you, turn this off after the first install.
+# `helm install` creates a cluster, unless the namespace has had one that was not uninstalled, or
+# has its volumes.
 init:
   enabled: true
 

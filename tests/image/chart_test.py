@@ -174,6 +174,17 @@ def only_the_first_install_consents_to_a_cluster(plane: Plane) -> None:
     assert not os.listdir(space.install()), "the nodes' volumes are those of a cluster"
 
 
+def a_lost_namespace_does_not_begin_anew(plane: Plane) -> None:
+    space = Namespace(plane, "lost")
+    space.install()
+    space.uids("node", 3)
+    space.run("kubectl", "delete", "statefulset,deployment,secret", "--all")
+    space.run("kubectl", "delete", "pod", "--all", "--force")
+    space.run("kubectl", "delete", "pvc", "--all")
+    assert not os.listdir(space.install())
+    assert "never uninstalled" in space.run("helm", "get", "notes", "flotilla")
+
+
 def an_install_that_failed_can_be_repeated(plane: Plane) -> None:
     space = Namespace(plane, "repeated")
     space.run("helm", "install", "flotilla", CHART, "--timeout=1s", code=1)  # no pod runs
@@ -344,6 +355,7 @@ def main() -> None:
                      the_manifests_never_lower_the_number_of_nodes,
                      the_chart_adopts_a_cluster_of_the_manifests,
                      only_the_first_install_consents_to_a_cluster,
+                     a_lost_namespace_does_not_begin_anew,
                      an_install_that_failed_can_be_repeated, no_upgrade_or_rollback_drops_a_node,
                      restarts_keep_the_quorum_and_repair_first,
                      the_optional_resources_fit_their_schemas):

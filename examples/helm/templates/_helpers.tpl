@@ -137,3 +137,12 @@ podManagementPolicy: Parallel # a pod may need the others to become ready; updat
 updateStrategy: {type: OnDelete, rollingUpdate: null}
 {{- end }}
 {{- end }}
+
+{{/* The guard outlives its namespace, but not `helm uninstall`. So if an install finds it, there was
+a cluster that nobody has given up. */}}
+{{- define "flotilla.wasLost" -}}
+{{- if and .Release.IsInstall .Values.guard.enabled (not .Values.guard.everyNamespace) -}}
+{{- $name := printf "flotilla-nodes-%s" .Release.Namespace -}}
+{{- if lookup "admissionregistration.k8s.io/v1" "ValidatingWebhookConfiguration" "" $name }}true{{ end -}}
+{{- end -}}
+{{- end -}}

@@ -4,7 +4,7 @@ it is lost with the volume. These hooks write it before the servers exist, so --
 upgrade or rollback runs them. Without a cluster to ask, as in `helm template`, lookup gives nothing.
 */}}
 {{- $claims := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" }}
-{{- $consent := and .Values.init.enabled .Release.IsInstall $claims }}
+{{- $consent := and .Values.init.enabled .Release.IsInstall $claims (not (include "flotilla.wasLost" .)) }}
 {{- $claimed := false }}
 {{- range $claims.items }}
 {{- if eq .metadata.name "data-placement-0" }}
