@@ -9,6 +9,7 @@
 #include "placement/report/status_print.h"
 
 #define FINDINGS_GAUGE "flotilla_cluster_findings"
+#define FINDINGS_HELP "findings and notes of the status, by their kind and node"
 
 static void render_ranges(const struct placement_status *status, struct buf *out) {
     const struct {
@@ -100,8 +101,7 @@ static void render_findings_of(const struct placement_status *status,
 
 static void render_findings(const struct placement_status *status,
                             const struct placement_health *health, struct buf *out) {
-    prometheus_describe(out, FINDINGS_GAUGE, "gauge",
-                        "findings and notes of the status, by their kind and node");
+    prometheus_describe(out, FINDINGS_GAUGE, "gauge", FINDINGS_HELP);
     render_findings_of(status, health, 0, out);
     for (uint32_t i = 0; i < status->node_count; i++)
         render_findings_of(status, health, status->nodes[i].node_id, out);
@@ -177,4 +177,18 @@ void cluster_metrics_render(struct placement_driver *driver, uint64_t now_us, st
     render_lifetimes(&holds, out);
     render_findings(&status, &health, out);
     placement_health_done(&health);
+}
+
+/* A node does not know the others' names. The alert takes them from flotilla_cluster_node_up. */
+void cluster_metrics_render_lags(struct range_store *store, struct buf *out) {
+    struct range_lags lags = range_store_lags(store);
+    bool is_described = false;
+    for (uint32_t i = 0; i < lags.count; i++) {
+        if (lags.items[i].lagging == 0) continue;
+        if (!is_described) prometheus_describe(out, FINDINGS_GAUGE, "gauge", FINDINGS_HELP);
+        is_described = true;
+        buf_printf(out, FINDINGS_GAUGE "{kind=\"%s\",level=\"finding\",node=\"%" PRIu64 "\"} 1\n",
+                   placement_kind_name(PLACEMENT_KIND_NODE_BEHIND), lags.items[i].node_id);
+    }
+    range_lags_done(&lags);
 }

@@ -47,6 +47,7 @@
 #include "rpc/security/login/join_client.h"
 #include "rpc/security/policy_feed.h"
 #include "server/client_loops.h"
+#include "server/cluster_metrics.h"
 #include "server/cold_upgrade.h"
 #include "server/daemon.h"
 #include "server/disk_watch.h"
@@ -594,6 +595,11 @@ static enum status open_node(void *ctx, struct buf *error) {
     return STATUS_OK;
 }
 
+static void render_state(void *ctx, struct buf *out) {
+    const struct node_process *process = ctx;
+    if (process->daemon.state == DAEMON_SERVING) cluster_metrics_render_lags(process->store, out);
+}
+
 static void explain_unready(void *ctx, struct buf *reason) {
     const struct node_process *process = ctx;
     const char *placement = process->options.placement;
@@ -740,6 +746,7 @@ static const struct daemon_role role = {
     .close = close_node,
     .release = release,
     .explain_unready = explain_unready,
+    .render_state = render_state,
     .list_nodes = list_nodes,
 };
 

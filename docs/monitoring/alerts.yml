@@ -133,7 +133,10 @@ groups:
         expr: |
           max by (job, kind, node, node_name) (flotilla_cluster_findings{level="finding",
             kind!~"node-silent|node-unfit|disk-nearly-full|no-leader|under-replicated|damaged",
-            kind!~"backup-behind|standby-stalled|standby-behind"}) > 0
+            kind!~"backup-behind|standby-stalled|standby-behind|node-behind"}) > 0
+          or max by (job, kind, node) (flotilla_cluster_findings{kind="node-behind"})
+            * on (job, node) group_left (node_name)
+            topk by (job, node) (1, max by (job, node, node_name) (flotilla_cluster_node_up == 1))
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -1,14 +1,19 @@
 #!/usr/bin/python3
 """What the status finds or notes is in placement's gauge, and both call nodes by their names."""
 
+import os
 import pathlib
 import re
+import sys
 import unittest
 
 import cluster
 from cluster import Cluster, run, wait_until
 from http_port import EVERYWHERE, scrape
 from proxy import Proxy
+
+sys.path.insert(0, os.path.join(cluster.ROOT, "clients/python"))
+import flotilla  # noqa: E402
 
 GAUGE = "flotilla_cluster_findings"
 ODD_NAME = 'a"sh\\'
@@ -23,7 +28,8 @@ def series(kind: str, level: str, node: object = "", name: str = "") -> str:
 class Findings(unittest.TestCase):
     def setUp(self) -> None:
         self.c = self.enterContext(Cluster(ranges=2, split_keys="m", schedulers=True, secure=False,
-                                           node_options=["--labels", "region=us"],
+                                           node_options=["--labels", "region=us",
+                                                         *EVERYWHERE["node_options"]],
                                            placement_options=EVERYWHERE["placement_options"]))
         for node_id, name in NAMES.items():
             self.c.admin("node", "rename", node_id, name)
@@ -58,6 +64,16 @@ class Findings(unittest.TestCase):
         self.assertIn("node elm at ", self.status())
         self.await_gauge(series("no-majority", "finding"))
         self.assertIn("`flotilla admin unsafe-recover elm 3`", self.status())
+
+    def test_a_leader_tells_of_a_follower_that_is_behind(self) -> None:
+        c = self.c
+        c.nodes[c.index_of(3)].kill()
+        with flotilla.Client(c.router_address, timeout=60) as db:
+            for _ in range(20):
+                db.put("large", os.urandom(1 << 20))
+        wanted = f'{GAUGE}{{kind="node-behind",level="finding",node="3"}}'
+        others = [c.nodes[c.index_of(node_id)] for node_id in (1, 2)]
+        wait_until(wanted, lambda: any(wanted in scrape(node) for node in others), 60, 0.2)
 
     def test_a_node_that_is_not_dedicated_after_restarts(self) -> None:
         c = self.c

@@ -205,6 +205,12 @@ class Histories(unittest.TestCase):
         for kind, alerts in ("placement-blocked", ["NotHealthy"]), ("new", ["NotHealthy"]), ("damaged", []):
             self.expect({f'{FINDINGS}{{job="flotilla",level="finding",kind="{kind}"}}': "1x30"}, *alerts)
 
+    def test_a_node_that_runs_and_stays_behind(self):
+        behind = {f'{FINDINGS}{{job="flotilla",level="finding",kind="node-behind",node="3"}}': "1x30"}
+        up = 'flotilla_cluster_node_up{job="flotilla",node="3",node_name="db1"}'
+        self.expect(behind | {up: "1x30"}, "NotHealthy")
+        self.expect(behind | {up: "0x30"}, "NodeDown")
+
     def test_alerts_name_the_node(self):
         Incidents.provoked.add("FlotillaNoteStands")
         node = {"job": "flotilla", "node": "3", "node_name": "db1"}
