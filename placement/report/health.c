@@ -249,6 +249,14 @@ static void judge_majority(struct verdict *verdict, const struct placement_repor
     buf_done(&advice);
 }
 
+static bool has_too_few_nodes(const struct placement_report *status) {
+    uint64_t usable = 0;
+    for (size_t i = 0; i < status->node_count; i++)
+        usable += status->nodes[i].alive &&
+                  placement_report_node_is(&status->nodes[i], PLACEMENT_NODE_UP);
+    return usable < status->replication_factor;
+}
+
 static void advise_on_repair(const struct placement_report *status, struct buf *advice) {
     if (lacks_majority(status)) {
         buf_printf(advice, "repair needs a majority: follow the advice on that first");
@@ -258,6 +266,9 @@ static void advise_on_repair(const struct placement_report *status, struct buf *
     } else if (status->problems_total > 0) {
         buf_printf(advice, "start or add nodes; the PROBLEM lines of `flotilla admin status` say "
                            "what may block the repair");
+    } else if (has_too_few_nodes(status)) {
+        buf_printf(advice, "start or add nodes, since too few are left for a repair: `flotilla "
+                           "admin ranges --problems`");
     } else {
         buf_printf(advice, "start or add nodes, or wait for repair");
         if (status->replace_after_ms.known && status->missing_node_count > 0) {

@@ -191,7 +191,11 @@ Test(placement_outlook, a_repair_says_what_it_waits_for) {
     expect_status("the loss of node 1 stops 2 of 2 ranges; the cluster also needs node 2\n");
     set("paused", "hot");
     expect_status("the scheduler hot is paused\n");
-    expect_status("when a node has been silent for 10m");
+    expect_status("too few are left for a repair");
+    struct placement_status with_a_spare_node;
+    placement_driver_summary(driver, group.now_us, &with_a_spare_node);
+    with_a_spare_node.replication_factor = 2;
+    expect_verdict(&with_a_spare_node, "when a node has been silent for 10m");
     run_with_nodes(1, 5);
     expect_status("2 of 2 ranges already lack a live majority");
 }
