@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "cmd/admin/node_names.h"
 #include "cmd/admin/router_list.h"
 #include "program/common.h"
 #include "rpc/grpc/unreachable.h"
@@ -58,6 +59,7 @@ static struct activity_server *add(struct activity_servers *servers, const char 
 /* ---- finding them ---- */
 
 struct search {
+    struct admin_node_names names;
     struct activity_servers *servers;
     bool is_answered, is_denied;
     struct buf problem; /* empty: there is none */
@@ -75,9 +77,10 @@ static void map_came(void *ctx, enum status status, struct slice text,
         return;
     }
     for (size_t i = 0; i < map->node_count; i++) {
-        char label[32];
-        (void)snprintf(label, sizeof(label), "node %" PRIu64, map->nodes[i].node_id); /* it fits */
-        add(search->servers, label, map->nodes[i].address);
+        struct buf label = {0};
+        buf_printf(&label, "node %s", admin_node_word(&search->names, map->nodes[i].node_id).text);
+        add(search->servers, buf_text(&label), map->nodes[i].address);
+        buf_done(&label);
     }
 }
 
@@ -103,8 +106,9 @@ static void find_routers(struct search *search, const char *placement) {
     router_list_done(&routers);
 }
 
-void activity_servers_find(struct activity_servers *servers, const char *placement) {
+void activity_servers_find(struct activity_servers *servers, const char *placement, bool by_name) {
     struct search search = {.servers = servers};
+    if (by_name) admin_node_names_load(&search.names, servers->placement);
     placement_client_all_ranges(servers->placement->client, map_came, &search);
     rpc_loop_wait(servers->placement->loop, &search.is_answered);
     if (search.problem.len == 0) find_routers(&search, placement);
@@ -113,6 +117,7 @@ void activity_servers_find(struct activity_servers *servers, const char *placeme
     else if (search.problem.len > 0)
         note_failure(servers, "placement", placement, slice_from_buf(&search.problem));
     buf_done(&search.problem);
+    admin_node_names_done(&search.names);
 }
 
 void activity_servers_give(struct activity_servers *servers, const char *addresses) {

@@ -31,7 +31,7 @@ struct activity_servers {
 };
 
 /* Each failure is added to `unanswered`, and said on standard error; a denial only once. */
-void activity_servers_find(struct activity_servers *servers, const char *placement);
+void activity_servers_find(struct activity_servers *servers, const char *placement, bool by_name);
 void activity_servers_give(struct activity_servers *servers, const char *addresses);
 void activity_servers_list(struct activity_servers *servers);
 void activity_servers_end(struct activity_servers *servers,

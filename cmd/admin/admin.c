@@ -81,7 +81,7 @@ static const char *choose_address(struct admin_options *options) {
     }
     if (options->address[0]) return options->address;
     return admin_resolve_servers_at(metrics_table.command, options->placement, options->timeout_ms,
-                                    &options->node)
+                                    &options->node, NULL)
                ? options->node
                : NULL;
 }

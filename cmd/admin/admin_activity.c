@@ -195,7 +195,8 @@ static void list(struct activity_command *command) {
     if (command->options.server[0])
         activity_servers_give(&command->servers, command->options.server);
     else
-        activity_servers_find(&command->servers, command->options.placement);
+        activity_servers_find(&command->servers, command->options.placement,
+                              !command->options.json);
     activity_servers_list(&command->servers);
     if (!command->servers.is_denied) warn_of_unseen_names(command);
     size_t kept = 0;

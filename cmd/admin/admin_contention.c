@@ -12,6 +12,7 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/admin_hot.h"
+#include "cmd/admin/node_names.h"
 #include "cmd/commands.h"
 #include "program/common.h"
 #include "rpc/node/blockers.h"
@@ -56,6 +57,7 @@ struct asked {
 struct contention {
     struct contention_options options;
     struct admin_asker asker;
+    struct admin_node_names names;
     struct asked *nodes;
     size_t count, answered;
     bool over, is_denied;
@@ -73,8 +75,8 @@ static void note_failure(struct contention *command, uint64_t node_id,
     command->exit_code = CMD_FAILED;
     if (status->code != RPC_PERMISSION_DENIED && status->code != RPC_UNAUTHENTICATED) {
         common_complain_text(contention_table.command,
-                             "node %" PRIu64 " did not answer (see `flotilla admin status`): %.*s",
-                             node_id, len, text);
+                             "node %s did not answer (see `flotilla admin status`): %.*s",
+                             admin_node_word(&command->names, node_id).text, len, text);
     } else if (!command->is_denied) {
         common_complain_text(contention_table.command, "%.*s", len, text);
         command->is_denied = true;
@@ -91,7 +93,8 @@ static void node_answered(void *ctx, const struct rpc_status *status,
         return;
     }
     for (uint32_t i = 0; i < node->lock_wait_count; i++) {
-        rpc_lock_wait_print(asked->node_id, &node->lock_waits[i], &command->text);
+        rpc_lock_wait_print(admin_node_word(&command->names, asked->node_id).text,
+                            &node->lock_waits[i], &command->text);
         rpc_lock_wait_add_json(asked->node_id, &node->lock_waits[i], command->waits);
         rpc_blockers_add(&command->blockers, asked->node_id, &node->lock_waits[i]);
     }
@@ -134,6 +137,7 @@ static void ask_all(struct contention *command) {
     struct admin_asker *asker = &command->asker;
     if (admin_asker_init(asker, contention_table.command, options->placement,
                          options->timeout_ms)) {
+        admin_node_names_load(&command->names, asker);
         placement_client_all_ranges(asker->client, map_came, command);
         rpc_loop_wait(asker->loop, &command->over);
         if (command->count > 0 && !command->is_denied) ask_conflicts(command);
@@ -143,6 +147,7 @@ static void ask_all(struct contention *command) {
     for (size_t i = 0; i < command->count; i++)
         rpc_client_free(command->nodes[i].client);
     memory_free(command->nodes);
+    admin_node_names_done(&command->names);
     admin_asker_done(asker);
 }
 

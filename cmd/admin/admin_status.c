@@ -95,7 +95,8 @@ struct status_command {
     struct asked *nodes;
     uint32_t count, waiting;
     bool all_answered;
-    uint64_t now_ts; /* of the oracle; 0: unknown */
+    uint64_t now_ts;                      /* of the oracle; 0: unknown */
+    const struct admin_node_names *names; /* with --node */
 };
 
 static void forget_answers(struct status_command *command) {
@@ -111,7 +112,8 @@ static void forget_answers(struct status_command *command) {
     placement_report_done(&command->report);
     rpc_blockers_done(&command->blockers);
     buf_done(&command->text);
-    *command = (struct status_command){.options = command->options, .loop = command->loop};
+    *command = (struct status_command){
+        .options = command->options, .loop = command->loop, .names = command->names};
 }
 
 /* ---- asking nodes ---- */
@@ -145,6 +147,7 @@ static void node_answered(void *ctx, const struct rpc_status *status,
         return;
     }
     admin_print_node(node, asked->address, asked->json, &asked->text);
+    admin_name_nodes(asked->command->names, &asked->text);
     admin_add_node(asked->json, node);
 }
 
@@ -460,7 +463,8 @@ static void run_nodes(struct status_command *command) {
 /* ---- the command ---- */
 
 static int run_status(const struct command_args *args) {
-    struct status_command command = {0};
+    struct admin_node_names names = {0};
+    struct status_command command = {.names = &names};
     struct placement_health health = {0};
     int loaded = common_load(&status_table, args, &command.options, &command.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
@@ -471,7 +475,7 @@ static int run_status(const struct command_args *args) {
     }
     if (command.options.node[0] &&
         !admin_resolve_servers_at(status_table.command, command.options.placement,
-                                  command.options.timeout_ms, &command.options.node)) {
+                                  command.options.timeout_ms, &command.options.node, &names)) {
         config_free_values(&status_table, &command.options);
         return CMD_USAGE;
     }
@@ -486,6 +490,7 @@ static int run_status(const struct command_args *args) {
         forget_answers(&command);
     } while (admin_watch_again(command.loop, command.options.watch, command.options.json));
     placement_health_done(&health);
+    admin_node_names_done(&names);
     rpc_loop_free(command.loop);
     config_free_values(&status_table, &command.options);
     return exit_code;

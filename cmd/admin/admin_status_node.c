@@ -24,7 +24,7 @@ static void print_replica(const struct rpc_node_replica *replica, struct buf *ou
                replica->applied_index, replica->commit_index);
     if (replica->leads)
         buf_printf(out,
-                   "leads in term %" PRIu64 ", and its slowest follower is %" PRIu64
+                   "leads in term %" PRIu64 ", and its slowest follower is up to %" PRIu64
                    " entries behind\n",
                    replica->term, replica->followers_behind);
     else if (replica->leader_node)

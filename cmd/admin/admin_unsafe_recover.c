@@ -21,6 +21,7 @@
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/node_names.h"
 #include "cmd/admin/torn_ledgers.h"
 #include "cmd/backup/followers.h"
 #include "cmd/commands.h"
@@ -80,6 +81,7 @@ static const struct {
 };
 
 struct recovery {
+    struct admin_node_names names;
     struct recover_options options;
     struct maintenance session;
     FILE *text;
@@ -213,19 +215,19 @@ static size_t count_steps(const struct recovery *recovery, enum range_unsafe_ver
 
 /* ---- telling ---- */
 
-static void describe_loss(const struct range_survivor *chosen, struct buf *line) {
+static void describe_loss(const struct range_survivor *chosen, const struct admin_node_names *names,
+                          struct buf *line) {
     time_t seconds = (time_t)((chosen->last_commit_ts >> MVCC_TS_COUNTER_BITS) / 1000);
     char since[64] = "the range was created";
     struct tm utc;
     if (seconds && gmtime_r(&seconds, &utc))
         (void)strftime(since, sizeof(since), "%F %T UTC", &utc); /* it fits */
-    buf_printf(line,
-               "; resumes from node %" PRIu64 " at log index %" PRIu64
-               "; writes since %s MAY BE LOST",
-               chosen->node_id, chosen->last.index, since);
+    buf_printf(line, "; resumes from node %s at log index %" PRIu64 "; writes since %s MAY BE LOST",
+               admin_node_word(names, chosen->node_id).text, chosen->last.index, since);
 }
 
-static void tell_step(const struct range_unsafe_step *step, FILE *text, cJSON *object) {
+static void tell_step(const struct recovery *recovery, const struct range_unsafe_step *step,
+                      cJSON *object) {
     struct buf line = {0};
     json_add_text(object, "action", actions[step->verdict].name);
     json_add_escaped(object, "start", step->start);
@@ -244,10 +246,10 @@ static void tell_step(const struct range_unsafe_step *step, FILE *text, cJSON *o
     buf_printf(&line, ", ");
     table_quote(step->end, &line);
     buf_printf(&line, "): %s", actions[step->verdict].text);
-    if (step->verdict == RANGE_UNSAFE_FORCE) describe_loss(step->chosen, &line);
+    if (step->verdict == RANGE_UNSAFE_FORCE) describe_loss(step->chosen, &recovery->names, &line);
     if (step->verdict == RANGE_UNSAFE_FORCE && step->request.start.len > 0)
         buf_printf(&line, "; it has missed a split, and leaves other keys to newer ranges");
-    fprintf(text, "  %.*s\n", (int)line.len, (const char *)line.data);
+    fprintf(recovery->text, "  %.*s\n", (int)line.len, (const char *)line.data);
     buf_done(&line);
 }
 
@@ -258,7 +260,7 @@ static size_t tell_steps(const struct recovery *recovery, const char *name) {
     fprintf(recovery->text, "%s:%s\n", name, count ? "" : " no range has a lost replica");
     for (size_t i = 0; i < recovery->step_count; i++)
         if (recovery->steps[i].verdict != RANGE_UNSAFE_INTACT)
-            tell_step(&recovery->steps[i], recovery->text, json_add_object(list, NULL));
+            tell_step(recovery, &recovery->steps[i], json_add_object(list, NULL));
     (void)fflush(recovery->text); /* nobody to tell when it is gone */
     return count;
 }
@@ -402,6 +404,7 @@ static bool make_plan(struct recovery *recovery) {
     if (!maintenance_open(&recovery->session, recovery->options.placement) ||
         !maintenance_load_map(&recovery->session))
         return false;
+    admin_node_names_load_for(&recovery->names, &recovery->session);
     for (size_t i = 0; i < names->count; i++)
         if (!add_lost(recovery, names->items[i].text)) return false;
     cJSON *lost = json_add_array(recovery->json, "lost_nodes");
@@ -428,6 +431,7 @@ static int recover(struct recovery *recovery) {
     struct buf *error = &recovery->session.error;
     if (!make_plan(recovery)) {
         buf_printf(error, "; nothing was changed");
+        admin_name_nodes(&recovery->names, error);
         common_complain(recover_table.command, error);
         return CMD_FAILED;
     }
@@ -447,6 +451,7 @@ static int recover(struct recovery *recovery) {
                              "commands above");
         return CMD_FAILED;
     }
+    admin_name_nodes(&recovery->names, error);
     buf_printf(error, "; to continue: flotilla admin unsafe-recover");
     for (size_t i = 0; i < recovery->loss.count; i++)
         buf_printf(error, " %" PRIu64, recovery->lost_ids[i]);
@@ -470,6 +475,7 @@ static int admin_unsafe_recover(const struct command_args *args) {
         common_print_json_take(recovery.json);
     else
         cJSON_Delete(recovery.json);
+    admin_node_names_done(&recovery.names);
     memory_free(recovery.steps);
     buf_done(&recovery.shown_gaps);
     followers_done(&recovery.followers);

@@ -105,10 +105,11 @@ bool admin_resolve_servers(struct admin_asker *asker, const char *option, char *
 }
 
 bool admin_resolve_servers_at(const char *command, const char *placement, uint64_t timeout_ms,
-                              char **servers) {
+                              char **servers, struct admin_node_names *ret_names) {
     struct admin_asker asker;
     const bool is_good = admin_asker_init(&asker, command, placement, timeout_ms) &&
                          admin_resolve_servers(&asker, "--node", servers);
+    if (is_good && ret_names && asker.json) admin_node_names_load(ret_names, &asker);
     admin_asker_done(&asker);
     return is_good;
 }

@@ -28,8 +28,9 @@ void admin_name_nodes(const struct admin_node_names *names, struct buf *text);
  * was said. */
 bool admin_resolve_servers(struct admin_asker *asker, const char *option,
                            char **servers) MUST_CHECK;
-/* The same for the option --node of a command that has no asker. */
+/* The same for the option --node of a command that has no asker. If that has asked placement, it
+ * also loads `ret_names`, unless that is NULL. */
 bool admin_resolve_servers_at(const char *command, const char *placement, uint64_t timeout_ms,
-                              char **servers) MUST_CHECK;
+                              char **servers, struct admin_node_names *ret_names) MUST_CHECK;
 
 #endif

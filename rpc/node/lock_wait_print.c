@@ -7,8 +7,8 @@ static const char *kind_of(const struct range_contention *wait) {
     return wait->reads ? "read" : wait->waiter.len > 0 ? "transaction" : "write";
 }
 
-void rpc_lock_wait_print(uint64_t node_id, const struct range_contention *wait, struct buf *out) {
-    buf_printf(out, "node %" PRIu64 ", range %" PRIu64 ", key ", node_id, wait->range_id);
+void rpc_lock_wait_print(const char *node, const struct range_contention *wait, struct buf *out) {
+    buf_printf(out, "node %s, range %" PRIu64 ", key ", node, wait->range_id);
     printable_append(out, wait->key);
     buf_printf(out, ": %s", kind_of(wait));
     if (wait->waiter.len > 0)

@@ -7,7 +7,7 @@
 #include "range/contention.h"
 
 /* Appends one line. */
-void rpc_lock_wait_print(uint64_t node_id, const struct range_contention *wait, struct buf *out);
+void rpc_lock_wait_print(const char *node, const struct range_contention *wait, struct buf *out);
 /* Adds one object to the array `waits`. */
 void rpc_lock_wait_add_json(uint64_t node_id, const struct range_contention *wait, cJSON *waits);
 

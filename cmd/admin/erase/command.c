@@ -62,7 +62,10 @@ static int erase_prefix(const struct erase_options *options, struct slice prefix
     struct range_eraser eraser = {0};
     bool gone = false;
     if (maintenance_open(&session, options->placement) && erase_run(&session, config, &eraser)) {
-        erase_report(&eraser, options->json, options->form);
+        struct admin_node_names names = {0};
+        if (!options->json) admin_node_names_load_for(&names, &session);
+        erase_report(&eraser, &names, options->json, options->form);
+        admin_node_names_done(&names);
         gone = range_eraser_is_gone(&eraser);
     } else {
         common_complain(ERASE_COMMAND, &session.error);

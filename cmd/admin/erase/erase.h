@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_CMD_ADMIN_ERASE_H
 #define FLOTILLA_CMD_ADMIN_ERASE_H
 
+#include "cmd/admin/node_names.h"
 #include "program/key_form.h"
 #include "program/maintenance.h"
 #include "range/eraser.h"
@@ -13,6 +14,7 @@
 bool erase_run(struct maintenance *session, struct range_eraser_config config,
                struct range_eraser *eraser) MUST_CHECK;
 /* Prints what an eraser has found by its end. */
-void erase_report(const struct range_eraser *eraser, bool json, struct key_form form);
+void erase_report(const struct range_eraser *eraser, const struct admin_node_names *names,
+                  bool json, struct key_form form);
 
 #endif

@@ -22,6 +22,7 @@ struct place {
 
 struct report {
     const struct range_eraser *eraser;
+    const struct admin_node_names *names;
     cJSON *remains, *not_checked;
     struct buf remains_lines, not_checked_lines;
 };
@@ -154,8 +155,8 @@ static void add_counted(struct report *report, unsigned what) {
     for (size_t i = 0; i < eraser->node_count; i++) {
         const uint64_t count = range_eraser_count(eraser, &eraser->nodes[i], what);
         if (count == 0) continue;
-        buf_printf(lines, "%s%" PRIu64 " on node %" PRIu64, nodes->child ? ", " : " (", count,
-                   eraser->nodes[i].node_id);
+        buf_printf(lines, "%s%" PRIu64 " on node %s", nodes->child ? ", " : " (", count,
+                   admin_node_word(report->names, eraser->nodes[i].node_id).text);
         json_add_u64(nodes, NULL, eraser->nodes[i].node_id);
     }
     buf_printf(lines, "): %s\n", place.text);
@@ -170,7 +171,8 @@ static void add_nodes(struct report *report) {
         if (node->failure.len > 0)
             buf_append(&text, slice_from_buf(&node->failure));
         else
-            buf_printf(&text, "node %" PRIu64 ": its files were not rewritten", node->node_id);
+            buf_printf(&text, "node %s: its files were not rewritten",
+                       admin_node_word(report->names, node->node_id).text);
         buf_printf(&text, "%s It may have all of the data. %s",
                    text.data[text.len - 1] == '?' ? "" : ".",
                    node->lacks_room ? "Free some space there or add a node, and erase again."
@@ -243,14 +245,16 @@ static void print_lines(const struct report *report, size_t purged, struct key_f
     buf_done(&lines);
 }
 
-void erase_report(const struct range_eraser *eraser, bool json, struct key_form form) {
+void erase_report(const struct range_eraser *eraser, const struct admin_node_names *names,
+                  bool json, struct key_form form) {
     cJSON *object = json_object();
     json_add_bytes(object, "prefix", eraser->config.prefix, form.hex);
     json_add_u64(object, "as_of", eraser->config.ts);
     cJSON *purged = json_add_array(object, "purged_nodes");
     for (size_t i = 0; i < eraser->node_count; i++)
         if (eraser->nodes[i].purged) json_add_u64(purged, NULL, eraser->nodes[i].node_id);
-    struct report report = {.eraser = eraser, .remains = json_add_array(object, "remains")};
+    struct report report = {
+        .eraser = eraser, .names = names, .remains = json_add_array(object, "remains")};
     report.not_checked = json_add_array(object, "not_checked");
     add_places(&report);
     const bool gone = range_eraser_is_gone(eraser);
