@@ -168,9 +168,11 @@ def main() -> int:
         guide = sorted(DOCS.glob("*.md"))
         reference = sorted(page for page in DOCS.glob("reference/*.md")
                            if page.name not in GENERATED)
-        pages = [ROOT / "README.md", *guide, *reference]
+        internals = sorted([*DOCS.glob("internals/*.md"), *DOCS.glob("*/internals.md")])
+        pages = [ROOT / "README.md", *(page for page in sorted(DOCS.rglob("*.md"))
+                                       if page not in internals and page.name not in GENERATED)]
         findings = list(unlisted())
-        for page in sorted(DOCS.glob("internals/*.md")):  # their flags are often those of tests
+        for page in internals:  # their flags are often those of tests
             findings += wrong_names(page)
         for advice in excess(guide, reference):
             print(f"advice: {advice}")

@@ -1,5 +1,5 @@
 /* Requests that take effect at most once, and never after their final answer, however often and
- * however late they arrive (docs/internals/duplicates.md).
+ * however late they arrive (tests/sim/duplicates/README.md).
  *
  * Each function serves a request without an id too. The callback comes exactly once, as in admin.h.
  * An id adds two answers:

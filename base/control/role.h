@@ -1,4 +1,4 @@
-/* Whether a cluster serves clients or follows another one (docs/internals/standby.md). Placement
+/* Whether a cluster serves clients or follows another one (docs/backup/internals.md). Placement
  * replicates this, and tells the nodes. */
 #ifndef FLOTILLA_BASE_CONTROL_ROLE_H
 #define FLOTILLA_BASE_CONTROL_ROLE_H

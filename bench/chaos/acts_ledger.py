@@ -1,4 +1,4 @@
-"""The routine work of docs/ledger-operations.md."""
+"""The routine work of docs/ledger/operating.md."""
 
 import datetime
 import re

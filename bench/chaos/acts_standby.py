@@ -1,4 +1,4 @@
-"""The procedures of docs/standby.md and docs/backup.md that involve both sites."""
+"""The procedures of docs/backup/standby.md and docs/backup/README.md that involve both sites."""
 
 import grpc
 

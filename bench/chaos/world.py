@@ -60,7 +60,7 @@ class World:
         return f"{kind}-{next(self._numbers)}"
 
     def replace_feed(self) -> None:
-        """docs/feeds.md, "Operating a feed"."""
+        """docs/backup/feeds.md, "Operating a feed"."""
         self.pair.kill("feed")
         self.operator.tries("feed", "drop", FEED, "--forget", "--yes")
         self.pair.sink = self.pair.new_path("feed")

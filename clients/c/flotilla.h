@@ -555,7 +555,7 @@ enum flotilla_code flotilla_statement(struct flotilla *db, struct flotilla_bytes
 enum flotilla_code flotilla_balance(struct flotilla *db, struct flotilla_bytes key, uint64_t at,
                                     uint32_t timeout_ms, struct flotilla_balance *ret_balance);
 
-/* ---- accounts and transfers. docs/ledgers.md has their rules. ----
+/* ---- accounts and transfers. docs/ledger/README.md has their rules. ----
  *
  * Amounts are decimal text in the currency's smallest unit: "-1050" is a debit of 10.50 EUR. A call
  * is repeated until it is answered or its time is over. After UNKNOWN, repeat it with the same id.

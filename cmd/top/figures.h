@@ -1,5 +1,5 @@
 /* What `flotilla top` shows of the console's answers. A member has the name and the meaning of its
- * field in docs/reference/console-api.md. What an answer does not tell is unknown or empty
+ * field in docs/console/api.md. What an answer does not tell is unknown or empty
  * (placement/report/decode.h). */
 #ifndef FLOTILLA_CMD_TOP_FIGURES_H
 #define FLOTILLA_CMD_TOP_FIGURES_H

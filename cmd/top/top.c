@@ -1,6 +1,6 @@
 /* `flotilla top`: the console's figures in a terminal. It asks the same views, over gRPC.
  *
- * In JSON: {overview, nodes, ranges, heat_map, contention}, each as docs/reference/console-api.md
+ * In JSON: {overview, nodes, ranges, heat_map, contention}, each as docs/console/api.md
  * has it. Only the first is there while no member of placement leads. */
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* The console of a member of placement: pages and a JSON API over HTTP, and the same views over
- * gRPC (docs/console.md). It only reads. A member that does not lead forwards each question to the
- * one that does; when none answers, it tells what it knows itself.
+ * gRPC (docs/console/README.md). It only reads. A member that does not lead forwards each question
+ * to the one that does; when none answers, it tells what it knows itself.
  *
  *   order at start:  console_new → console_serve_http → the servers start
  *   order at stop:   console_stop → the servers are freed → console_free → the driver is freed

@@ -9,7 +9,7 @@
 /* `blockers` is zeroed, and needs rpc_blockers_done. */
 void console_find_blockers(const struct console_collector *collector,
                            const struct rpc_viewer *viewer, struct rpc_blockers *blockers);
-/* Adds total, waiting, nodes_missing, blockers and waits (docs/reference/console-api.md), the
+/* Adds total, waiting, nodes_missing, blockers and waits (docs/console/api.md), the
  * longest wait first. */
 void console_add_contention(const struct console_collector *collector,
                             const struct rpc_viewer *viewer, struct placement_page page,

@@ -96,7 +96,7 @@ struct console_heat_query {
     const void *ctx;
 };
 
-/* Adds restricted, operations, rows, hottest and columns (docs/reference/console-api.md). Sorts the
+/* Adds restricted, operations, rows, hottest and columns (docs/console/api.md). Sorts the
  * keys of all columns: 41,000 at most. */
 void console_heat_map(const struct console_selection *selection,
                       const struct console_heat_query *query, cJSON *object);

@@ -26,7 +26,7 @@ struct console_leases {
 typedef void add_item_fn(const struct rpc_viewer *viewer, const struct lease_survey_item *item,
                          cJSON *object);
 
-/* ---- the answer (docs/reference/console-api.md) ---- */
+/* ---- the answer (docs/console/api.md) ---- */
 
 static void add_id(cJSON *object, int64_t id) {
     char text[NUMBER_BYTES];

@@ -26,7 +26,7 @@ bool console_relay_choose(struct console_relay *relay, const struct console_coll
 void console_relay_note(struct console_relay *relay, const struct console_relayed *relayed);
 /* Ends the questions that are under way. */
 void console_relay_done(struct console_relay *relay);
-/* Adds node, problem and survey (docs/reference/console-api.md). */
+/* Adds node, problem and survey (docs/console/api.md). */
 void console_add_relayed(const struct console_relayed *relayed, cJSON *object);
 
 #endif

@@ -18,7 +18,7 @@ struct console_routers {
 
 void console_routers_hear(struct console_routers *routers, const struct rpc_router_report *report,
                           uint64_t now_us);
-/* Adds total and routers (docs/reference/console-api.md). */
+/* Adds total and routers (docs/console/api.md). */
 void console_add_routers(const struct console_routers *routers, struct placement_page page,
                          uint64_t now_us, cJSON *object);
 void console_routers_done(struct console_routers *routers);

@@ -1,4 +1,4 @@
-/* The table of the API (docs/reference/console-api.md): each view reads its parameters, and adds
+/* The table of the API (docs/console/api.md): each view reads its parameters, and adds
  * what this member knows to a JSON object. Threads: the loop thread. */
 #ifndef FLOTILLA_CONSOLE_VIEWS_H
 #define FLOTILLA_CONSOLE_VIEWS_H

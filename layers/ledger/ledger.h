@@ -1,4 +1,4 @@
-/* Accounts and transfers (docs/internals/ledgers.md). Each call is a chain of requests to a router,
+/* Accounts and transfers (docs/ledger/internals.md). Each call is a chain of requests to a router,
  * on its thread. rpc/proto/flotilla/v1/ledger.proto says what the calls and their fields mean. */
 #ifndef FLOTILLA_LEDGER_LEDGER_H
 #define FLOTILLA_LEDGER_LEDGER_H

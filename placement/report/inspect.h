@@ -1,6 +1,6 @@
-/* What the console shows of placement, added to a JSON object; docs/console.md has the fields.
- * A `lister` sees bounds as base/access/access_bounds.h says. Nothing here changes the cluster.
- * The driver's thread. */
+/* What the console shows of placement, added to a JSON object; docs/console/README.md has the
+ * fields. A `lister` sees bounds as base/access/access_bounds.h says. Nothing here changes the
+ * cluster. The driver's thread. */
 #ifndef FLOTILLA_PLACEMENT_INSPECT_H
 #define FLOTILLA_PLACEMENT_INSPECT_H
 

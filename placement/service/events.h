@@ -11,7 +11,7 @@ struct placement_driver;
 
 struct placement_event {
     uint64_t at_us;
-    const char *kind; /* static; docs/console.md has the list */
+    const char *kind; /* static; docs/console/README.md has the list */
     bool warning;
     uint64_t node_id, range_id; /* 0: of none in particular */
     uint64_t other_range_id;    /* that was split off `range_id`, or merged into it */

@@ -1,6 +1,6 @@
 /* The console's views over gRPC (flotilla.v1.Placement/Console): for `flotilla top`, and for a
- * member that forwards a question to the leading one. docs/console.md has views and parameters.
- * Threads: the loop thread. */
+ * member that forwards a question to the leading one. docs/console/README.md has views and
+ * parameters. Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_CONSOLE_SERVICE_H
 #define FLOTILLA_RPC_CONSOLE_SERVICE_H
 

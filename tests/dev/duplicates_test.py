@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""docs/internals/duplicates.md accounts for every call of the protos, and for each operation."""
+"""tests/sim/duplicates/README.md accounts for every call of the protos, and for each operation."""
 
 import pathlib
 import re
@@ -26,7 +26,7 @@ def declared() -> set[tuple[str, str]]:
 
 
 def explained() -> set[tuple[str, str]]:
-    page = (ROOT / "docs/internals/duplicates.md").read_text()
+    page = (ROOT / "tests/sim/duplicates/README.md").read_text()
     rows = re.findall(r"^\| (\w+) \| (.+?) \| \S.* \|$", page, re.M)
     return {(owner, name) for owner, names in rows for name in re.findall(r"`(\w+)`", names)}
 

@@ -1,4 +1,4 @@
-/* A ledger's rows as fields (docs/reference/ledger-json.md). For lines.c. */
+/* A ledger's rows as fields (docs/ledger/reference.md). For lines.c. */
 #ifndef FLOTILLA_BACKUP_FEED_LEDGER_LINES_H
 #define FLOTILLA_BACKUP_FEED_LEDGER_LINES_H
 

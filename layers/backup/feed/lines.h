@@ -1,4 +1,5 @@
-/* What consumers of a feed read (docs/feeds.md). Versions are strings, because they exceed 2^53.
+/* What consumers of a feed read (docs/backup/feeds.md). Versions are strings, because they exceed
+ * 2^53.
  *
  *   {"key":"a","value":"1","version":"471411917979648003","deleted":false}
  *   {"key":"b","version":"471411917979648005","deleted":true,"expired":true,

@@ -6,7 +6,7 @@
 #include "layers/backup/objects.h"
 #include "rpc/grpc/loop.h"
 
-/* A text that is NULL or empty is not set. docs/s3.md says what applies then. */
+/* A text that is NULL or empty is not set. docs/backup/README.md says what applies then. */
 struct backup_target_config {
     const char *url; /* a path, file:///PATH or s3://BUCKET/PATH */
     const char *s3_endpoint, *s3_region, *s3_credentials_file, *s3_ca_file;

@@ -1,4 +1,4 @@
-/* The console's views of data (docs/reference/console-api.md), at a node. A view makes public calls
+/* The console's views of data (docs/console/api.md), at a node. A view makes public calls
  * in its viewer's name (rpc_call_delegate), and turns their answers into JSON. So permissions,
  * limits and audit rules apply as to any client, and nothing is decided here.
  *

@@ -1,4 +1,4 @@
-// The JSON API (docs/reference/console-api.md).
+// The JSON API (docs/console/api.md).
 
 const TIMEOUT_MS = 5000;
 

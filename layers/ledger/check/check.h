@@ -1,4 +1,4 @@
-/* Proves that a ledger's rows agree with each other (docs/ledger-operations.md). The owner scans
+/* Proves that a ledger's rows agree with each other (docs/ledger/operating.md). The owner scans
  * the ledger's prefix at one snapshot, and feeds in the rows:
  *
  *   do

@@ -1,4 +1,4 @@
-/* The JSON form of accounts, transfers, entries and totals (docs/reference/ledger-json.md).
+/* The JSON form of accounts, transfers, entries and totals (docs/ledger/reference.md).
  *
  * A new field goes into json.c, and so reaches every place. Each function adds fields to `object`,
  * and copies what it needs. Threads: any. */

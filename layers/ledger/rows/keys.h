@@ -1,4 +1,4 @@
-/* The keys of a ledger's rows (docs/internals/ledgers.md). rows.h has their values.
+/* The keys of a ledger's rows (docs/ledger/internals.md). rows.h has their values.
  *
  *   @ledger:NAME/                           the marker: the ledger is paused (marker.h)
  *   @ledger:NAME/a:ACCOUNT/                 the account's terms

@@ -452,7 +452,7 @@ class Commands(unittest.TestCase):
                       self.ledger("transfer", "t", "ada=-1.00", "fees=1.00", *nowhere, code=4))
 
     def test_the_manual_runs_as_printed(self) -> None:
-        page = pathlib.Path(cluster.ROOT, "docs/ledger-shell.md").read_text()
+        page = pathlib.Path(cluster.ROOT, "docs/ledger/README.md").read_text()
         script = 'flotilla() { "$0" "$@"; }\n' + "".join(re.findall(r"```sh\n(.*?)```", page, re.S))
         printed = subprocess.run(["bash", "-e", "-c", script, cluster.BIN], text=True, check=True,
                                  stdout=subprocess.PIPE, timeout=300,

@@ -215,7 +215,7 @@ class Import(unittest.TestCase):
         self.assertIn("Import into new accounts", said.splitlines()[-1])
 
     def test_the_example_of_the_manual(self) -> None:
-        page = pathlib.Path(cluster.ROOT, "docs/ledger-operations.md").read_text(encoding="utf-8")
+        page = pathlib.Path(cluster.ROOT, "docs/ledger/operating.md").read_text(encoding="utf-8")
         script = page.split("## Importing history")[1].split("```sh")[1].split("```")[0]
         path = f"{pathlib.Path(cluster.BIN).parent}:{self.environment['PATH']}"
         done = subprocess.run(["sh", "-ec", script], cwd=self.file.parent, text=True, timeout=300,

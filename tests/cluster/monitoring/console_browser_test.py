@@ -2,7 +2,7 @@
 """The console in a real browser, on a cluster under light load.
 
 With --screenshots DIRECTORY the load runs for longer, and a picture of each view is written there:
-those of docs/console.md."""
+those of docs/console/README.md."""
 
 # Takes about 140 s.
 # Only in CI: it keeps a processor busy for long.
