@@ -7,8 +7,8 @@ import cluster
 
 
 def tables_of(page: str) -> dict[str, dict[str, str]]:
-    """{heading: {field: type}} of a page of the reference."""
-    text = pathlib.Path(cluster.ROOT, "docs/reference", page).read_text()
+    """{heading: {field: type}} of a page, given by its path below docs/."""
+    text = pathlib.Path(cluster.ROOT, "docs", page).read_text()
     tables = {}
     for section in text.split("\n## ")[1:]:
         rows = re.findall(r"^\| (`.*?) \| (\S+) \|", section, re.M)
@@ -17,4 +17,5 @@ def tables_of(page: str) -> dict[str, dict[str, str]]:
     return tables
 
 
-FORMS = tables_of("ledger-json.md")
+FORMS = {name: fields for name, fields in tables_of("ledger/reference.md").items()
+         if name in ("Account", "Change", "Transfer", "Entry", "Total")}
