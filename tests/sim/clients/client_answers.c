@@ -409,6 +409,10 @@ void client_told(struct client *client, const struct router_reply *reply) {
     struct operation *operation = &client->operation;
     operation->last_code = reply->code;
     sim_trace(sim, UINT64_C(2) << 40 | (uint64_t)client->number << 8 | reply->code, SLICE_EMPTY);
+    /* A scan that has become a snapshot may outlast a retention of seconds. It is tried again. */
+    if (reply->reason == REASON_COMPACTED && operation->kind == OPERATION_SCAN &&
+        !client_reads_per_range(operation))
+        return;
     if (reply->code == ROUTER_INVALID || reply->code == ROUTER_CROSS_RANGE)
         sim_broken(sim, "what clients ask is valid", "client %u: %.*s", client->number,
                    (int)reply->text.len, (const char *)reply->text.data);

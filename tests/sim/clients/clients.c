@@ -364,9 +364,7 @@ static void send_operation(struct client *client) {
     sending->request.command = &sending->command;
     /* Snapshots are the auditor's and the bank's. But only registers are deleted. */
     sending->request.may_be_undated = operation->kind == OPERATION_SCAN;
-    sending->request.per_range =
-        (operation->kind != OPERATION_READ && operation->kind != OPERATION_SCAN) ||
-        operation->number % 2 == 0;
+    sending->request.per_range = client_reads_per_range(operation);
     if (sim->config.leases_fail ? !operation->unjudged : sim_chance(sim, 200))
         sending->request.read_mode = RANGE_READ_INDEX;
     else

@@ -167,6 +167,11 @@ static inline struct slice client_from(const struct operation *operation) {
     return slice_make(operation->from, operation->from_len);
 }
 
+static inline bool client_reads_per_range(const struct operation *operation) {
+    return (operation->kind != OPERATION_READ && operation->kind != OPERATION_SCAN) ||
+           operation->number % 2 == 0;
+}
+
 static inline bool client_writes(const struct operation *operation) {
     return operation->kind == OPERATION_RESERVE || operation->kind == OPERATION_CANCEL ||
            operation->kind == OPERATION_CHANGE;
