@@ -19,10 +19,10 @@ HUGE = 2**40  # an upper bound from here on says nothing, like that of a 32-bit 
 PASSAGE_WORDS_MIN = 40  # a shorter passage is repeated, since a link would not pay
 # A chapter lasts until the next one, in the order of `flotilla help --all`. Key: its first command.
 CHAPTERS = {"dev-cluster": "Local clusters", "get": "Keys and transactions",
-            "ledger open": "Ledgers", "lease grant": "Leases, holds and locks",
-            "export": "Export, import and the shell", "setup": "Servers",
-            "admin status": "Administration", "backup run": "Backups, standbys and feeds",
-            "new-identity": "Other tools", "bench put": "Benchmarks"}
+            "lease grant": "Leases, holds and locks", "export": "Export, import and the shell",
+            "setup": "Servers", "admin status": "Administration", "new-identity": "Other tools",
+            "bench put": "Benchmarks", "backup run": "Backups, standbys and feeds",
+            "ledger open": "Ledgers"}
 # The shared options of a family of commands: a title, a command that has them, and their names or
 # the titles of earlier families. A command belongs to a family if it has all its options alike.
 FAMILIES = (

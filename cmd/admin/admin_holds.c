@@ -26,19 +26,21 @@ static const struct config_option drop_options[] = {CONFIRM_OPTION(struct holds_
 
 static const struct config_table list_table = {
     .command = "admin holds list",
-    .synopsis = "Prints the history holds of backups and feeds: how far each job is behind, how "
-                "much history it keeps on the nodes' disks, and when the hold expires unless it "
-                "moves on.",
+    .synopsis =
+        "Prints the history holds of backups and feeds: how far each job is behind, how "
+        "much history it keeps on the nodes' disks, and when the history hold expires unless it "
+        "moves on.",
     .examples = "  flotilla admin holds list\n",
     TABLE_OPTIONS(list_options),
 };
 
 static const struct config_table drop_table = {
     .command = "admin holds drop",
-    .synopsis = "Removes the history hold of a backup or feed that is no longer wanted, so that "
-                "the nodes can discard old versions. A feed loses its position, and a backup may "
-                "have to copy all data again. An open snapshot takes its hold again, so end that "
-                "with `admin activity end` instead.",
+    .synopsis =
+        "Removes the history hold of a backup or feed that is no longer wanted, so that "
+        "the nodes can discard old versions. A feed loses its position, and a backup may "
+        "have to copy all data again. An open snapshot takes its history hold again, so end that "
+        "with `admin activity end` instead.",
     .examples = "  flotilla admin holds drop orders --yes\n",
     TABLE_OPTIONS(drop_options),
     .operands = "NAME",

@@ -10,7 +10,7 @@ struct question_options {
     struct kv_options kv;
     struct span_options span;
     uint64_t parts;
-    bool hold;
+    bool keep;
     const char *command;
     enum kv_question_kind kind;
 };
@@ -67,9 +67,9 @@ static const struct config_table split_keys_table = {
 };
 
 static const struct config_option current_version_option_table[] = {
-    OPTION_OF(struct question_options, "hold", CONFIG_BOOL, hold, "false", "", 0, 0,
+    OPTION_OF(struct question_options, "keep", CONFIG_BOOL, keep, "false", "", 0, 0,
               "keep the version readable until this command is stopped, for 24 hours at most; exit "
-              "with 1 if the hold is refused or lost",
+              "with 1 if that is refused, or the version is lost",
               .flag_only = true),
     KV_ENTRY(struct question_options, "json", CONFIG_BOOL, json, "false", "", 0, 0,
              "print one line of JSON instead of text"),
@@ -81,7 +81,7 @@ static const struct config_table current_version_table = {
     .synopsis = "Prints a version that shows every write acknowledged so far. Reads with it as "
                 "their --at see one snapshot. " EXIT_CODES,
     .examples = "  flotilla current-version\n"
-                "  flotilla current-version --hold\n",
+                "  flotilla current-version --keep\n",
     TABLE_OPTIONS(current_version_option_table),
 };
 
@@ -160,7 +160,7 @@ static int run(struct kv_session *session, void *target) {
     question.end = slice_from_buf(&span.end);
     int exit_code = is_sound ? kv_probe_router(options->command, options->kv.router) : CMD_USAGE;
     if (exit_code == CMD_OK)
-        exit_code = options->hold ? kv_hold_snapshot(session) : ask(session, options, &question);
+        exit_code = options->keep ? kv_hold_snapshot(session) : ask(session, options, &question);
     span_done(&span);
     return exit_code;
 }

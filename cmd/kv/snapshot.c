@@ -1,4 +1,4 @@
-/* `flotilla current-version --hold`: holds a version until a signal comes. */
+/* `flotilla current-version --keep`: keeps a version until a signal comes. */
 #include <inttypes.h>
 
 #include "cmd/kv/kv.h"

@@ -26,7 +26,7 @@ static const struct config_option erase_options[] = {
         "the keys were deleted by this version, time or age (-2d), so later results do not count",
         .flag_only = true),
     OPTION("timeout-s", CONFIG_U64, timeout_s, "120", "s", 1, 86400,
-           "give up on a node, hold or replica that is overdue by this long"),
+           "give up on a node, history hold or replica that is overdue by this long"),
     ADMIN_JSON(struct erase_options),
     ADMIN_PLACEMENT(struct erase_options),
     COMMON_OPTIONS(struct erase_options),

@@ -67,7 +67,7 @@ class HeldSnapshot(unittest.TestCase):
 
     def shell(self, addresses: str) -> Any:
         holder = self.enterContext(subprocess.Popen(
-            [cluster.BIN, "current-version", "--hold", "--router", addresses,
+            [cluster.BIN, "current-version", "--keep", "--router", addresses,
              "--timeout-ms", str(PATIENCE_S * 1000)],
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, env=cluster.environment()))
         self.addCleanup(holder.kill)
