@@ -116,7 +116,11 @@ static void print_parts(FILE *out, const struct command *group) {
 void help_print_overview(FILE *out, const struct command *root) {
     fprintf(out, "flotilla %s: %s\nUsage: " HELP_USAGE, common_version(), root->help);
     print_parts(out, root);
-    print_wrapped(out, "Exit codes: " HELP_EXIT_CODES, 0);
+    print_wrapped(
+        out,
+        "Exit codes: 0 done; 1 failed or refused; 2 usage error; 3 timed out; 4 outcome unknown; "
+        "5 denied.",
+        0);
 }
 
 static void print_with_path(void *out, const char *path, const struct command *command) {
