@@ -54,7 +54,7 @@ LEDGER_VIEWS = {"accounts": ("accounts[].", "Account"), "account": ("", "Account
 
 def documented():
     """{view: {field: type}}, and {view: the fields of a ledger's form that it may leave out}"""
-    views = tables_of("console-api.md")
+    views = tables_of("console/api.md")
     optional = collections.defaultdict(set)
     for view, (prefix, form) in LEDGER_VIEWS.items():
         for name, kind in FORMS[form].items():
