@@ -69,7 +69,7 @@ def undo_deletion_too_early(world: World) -> None:
 
 @act("ledger drop", "ledger pause", "ledger resume", weight=2)
 def undo_drop(world: World) -> None:
-    """docs/backup/README.md, "A deleted ledger". A program may restart before the pause."""
+    """docs/ledger/operating.md, "A deleted ledger". A program may restart before the pause."""
     operator, pair = world.operator, world.pair
     restarts, has_backup = (world.random.random() < 0.7 for _ in range(2))
     world.crowd.rest()

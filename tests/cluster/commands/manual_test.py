@@ -18,8 +18,8 @@ import unittest
 import cluster
 
 ROOT = pathlib.Path(cluster.ROOT)
-PYTHON_PAGES = ("clients writing retries reading transactions ledgers journals leases recipes "
-                "ledger-payments grpc").split()
+PYTHON_PAGES = ("clients writing retries reading transactions journals leases recipes "
+                "ledger/README grpc").split()
 SHELL_PAGES = "concepts choosing command-line".split()
 # As if the program were pasted at Python's prompt, where only a blank line ends a block.
 PASTE = """

@@ -240,8 +240,8 @@ class Archive(unittest.TestCase):
         fill(db.ledger("shop"))
         db.write(add("stock/depot", 100, note="opened"))
         script = 'flotilla() { "$0" "$@"; }\n'
-        for page, heading in (("journals", "Archiving"), ("ledger-operations", "Archiving"),
-                              ("ledger-operations", "Copying")):
+        for page, heading in (("journals", "Archiving"), ("ledger/operating", "Archiving"),
+                              ("ledger/operating", "Copying")):
             text = pathlib.Path(cluster.ROOT, f"docs/{page}.md").read_text()
             section = text.split(f"\n## {heading}")[1].split("\n## ")[0]
             script += "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL))
