@@ -18,7 +18,7 @@ trap 'for job in $(jobs -pr); do kill $job; done; wait' EXIT
 
 
 def script_of_page():
-    page = pathlib.Path(cluster.ROOT, "docs", "backup.md").read_text()
+    page = pathlib.Path(cluster.ROOT, "docs/backup/README.md").read_text()
     drill = page.split("\n## Recovery drill\n")[1].split("\n## ")[0]
     script = "".join(re.findall(r"^```sh\n(.*?)^```", drill, re.MULTILINE | re.DOTALL))
     script, ports = re.subn(r"(?m)^port=\d+$", f"port={cluster.free_port()}", script)
