@@ -42,7 +42,6 @@ func main() {
 	answer, err := write(kv.NewKeyValueClient(connection), &kv.WriteRequest{
 		IdempotencyKey: []byte("R-88421"),
 		Scope:          row,
-		Fingerprint:    []byte("MUNI-77 250000"),
 		Operations: []*kv.Operation{
 			{Key: []byte("issuer/MUNI-77/exposure"), Action: &kv.Operation_Add{Add: add}},
 			{Key: row, Action: &kv.Operation_Insert{Insert: []byte("250000")}},

@@ -84,8 +84,8 @@ class Ledger(ctypes.Structure):
 
 class Manual(unittest.TestCase):
     def test_its_programs_reserve_and_pay(self):
-        page = pathlib.Path(cluster.ROOT, "docs/library.md").read_text()
-        programs = [block.split("```")[0] for block in page.split("```c\n")[1:3]]
+        programs = [pathlib.Path(cluster.ROOT, page).read_text().split("```c\n")[1].split("```")[0]
+                    for page in ("docs/library.md", "clients/c/README.md")]
         with small_cluster() as c:
             for program, expected in zip(programs, ("reserved\n", "5000\n"), strict=True):
                 source = pathlib.Path(c.path("program.c"))

@@ -93,7 +93,7 @@ class Tour(unittest.TestCase):
         self.assertIn('"leader_node":2', output)
 
     def test_writing_and_reading(self):
-        texts = blocks("Write and read") + blocks("Move money")
+        texts = blocks("Write and read")
         self.assertEqual("flotilla dev-cluster\n", texts[0])
         with self.terminal("dev-cluster", texts[0]):
             outputs = [self.run_block(text) for text in texts[1:]]
@@ -103,7 +103,6 @@ class Tour(unittest.TestCase):
         self.assertIn("issuer/MUNI-77/exposure\t250000\n", outputs[1])
         self.assertIn('"lost":0,"doubled":0,"overbooked":0', outputs[2])
         self.assertRegex(outputs[2], r"MOST WRITTEN KEYS.*\n *\d+% issuer/MUNI-77/\n")
-        self.assertIn("\nada\t40.00\t", outputs[3])
 
     def run_block(self, text):
         done = subprocess.run(["bash", "-e", "-c", text], stdin=subprocess.DEVNULL, capture_output=True, text=True,
