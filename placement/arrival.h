@@ -1,5 +1,5 @@
 /* How a member that starts finds out whether it may take part, and with whom. Its directory may be
- * a copy, and the addresses in it those of the original (docs/ledger/internals.md).
+ * a copy, and the addresses in it those of the original (docs/internals/recovery.md).
  *
  * The owner works in rounds. It asks every address that placement_driver_next_to_ask names for its
  * list of members, hands in the answers, and then calls placement_driver_judge_arrival. Until that

@@ -1,5 +1,5 @@
 /* The last process of a node's directory that placement has accepted. It tells the directory from
- * its copies (docs/ledger/internals.md). Written from cluster version 7 on.
+ * its copies (docs/internals/recovery.md). Written from cluster version 7 on.
  *
  *   family meta, key 0x00 ‖ 'l'
  *   value  version u8 (1) ‖ incarnation u64 ‖ advertised address */
