@@ -151,6 +151,18 @@ static void add_steps(struct payments *payments, const struct payment *payment) 
         row_of(payments, payment, SLICE_LITERAL(PAYMENTS_RESERVATION_PREFIX), 0);
 }
 
+/* A reservation has none, like the README's program, so the store compares its steps. */
+static struct slice fingerprint_of(struct payments *payments, const struct payment *payment) {
+    if (payments->config.form == PAYMENTS_RESERVATION) return (struct slice){0};
+    buf_clear(&payments->fingerprint);
+    for (uint32_t i = 0; i < payment->leg_count; i++) {
+        buf_append(&payments->fingerprint, slice_from_buf(&payments->keys[i]));
+        buf_append_byte(&payments->fingerprint, ' ');
+    }
+    bench_append_decimal(&payments->fingerprint, (uint64_t)payment->amount, 1);
+    return slice_from_buf(&payments->fingerprint);
+}
+
 /* Returns the request's `once`. */
 static const struct router_once *identify(struct payments *payments,
                                           const struct payment *payment) {
@@ -158,14 +170,8 @@ static const struct router_once *identify(struct payments *payments,
         payments->command.request_id = slice_from_buf(&payments->id);
         return NULL;
     }
-    buf_clear(&payments->fingerprint);
-    for (uint32_t i = 0; i < payment->leg_count; i++) {
-        buf_append(&payments->fingerprint, slice_from_buf(&payments->keys[i]));
-        buf_append_byte(&payments->fingerprint, ' ');
-    }
-    bench_append_decimal(&payments->fingerprint, (uint64_t)payment->amount, 1);
     payments->once = (struct router_once){.key = slice_from_buf(&payments->id),
-                                          .fingerprint = slice_from_buf(&payments->fingerprint)};
+                                          .fingerprint = fingerprint_of(payments, payment)};
     enum payments_form form = payments->config.form;
     if (payments->config.identity == PAYMENTS_SCOPED_KEY && form != PAYMENTS_HOLD)
         payments->once.scope =

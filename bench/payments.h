@@ -72,7 +72,7 @@ static inline size_t payments_digits(uint32_t accounts) {
 }
 
 enum payments_identity {
-    PAYMENTS_SCOPED_KEY, /* a key and a fingerprint; the scope is the payer or the reservation */
+    PAYMENTS_SCOPED_KEY, /* an idempotency key; its scope is the payer or the reservation */
     PAYMENTS_KEY,        /* the same without a scope, as holds always have it */
     PAYMENTS_REQUEST_ID,
 };
