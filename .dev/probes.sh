@@ -24,6 +24,7 @@ signs_of() { # package
     golang-etcd-server-dev) echo file:share/gocode/src/go.etcd.io/etcd ;;
     golang-google-grpc-dev) echo file:share/gocode/src/google.golang.org/grpc ;;
     golang-github-jackc-pgx-v4-dev) echo file:share/gocode/src/github.com/jackc/pgx/v4 ;;
+    golang-mongodb-mongo-driver-dev) echo file:share/gocode/src/go.mongodb.org/mongo-driver ;;
     libgrpc-java) echo file:share/java/grpc-api.jar ;;
     libnetty-java) echo file:share/java/netty-codec-http2.jar ;;
     libperfmark-java) echo file:share/java/perfmark-api.jar ;;

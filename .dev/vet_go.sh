@@ -7,7 +7,11 @@ stubs=$(mktemp -d)
 trap 'rm -r "$stubs"' EXIT
 mkdir "$stubs/src"
 protoc -I rpc/proto "--go_out=plugins=grpc:$stubs/src" flotilla/v1/kv.proto
-GOPATH=$stubs .dev/go.sh vet "$@"
+# Go ignores the build tags of files that are named, and MongoDB's driver is optional.
+vetted=("$@")
+.dev/go.sh list go.mongodb.org/mongo-driver/mongo &>/dev/null ||
+    mapfile -t vetted < <(grep -L '^//go:build mongodb$' "$@")
+GOPATH=$stubs .dev/go.sh vet "${vetted[@]}"
 
 differences=$(gofmt -d "$@")
 echo -n "$differences"

@@ -82,10 +82,26 @@ prefer_postgresql_18() {
     export POSTGRESQL_BIN=$prefix/bin
 }
 
+# MongoDB is optional, so only --mongodb installs it and its driver.
+provide_mongodb() {
+    local prefix=$root/build/tools/mongodb-8
+    need golang-mongodb-mongo-driver-dev
+    [[ -z ${MONGODB_BIN:-} ]] || return 0
+    if [[ ! -x $prefix/bin/mongod ]]; then
+        command -v micromamba >/dev/null || return 0 # the experiment looks on the PATH
+        install_from_conda_forge "$prefix" mongodb=8 ||
+            die "micromamba could not install MongoDB 8; set MONGODB_BIN to the directory of a mongod"
+    fi
+    export MONGODB_BIN=$prefix/bin
+}
+
 run_experiment() { # name, options...
     need "$(packages_of "$1")"
     [[ $1 != kubernetes-size ]] || want_kubernetes
-    [[ $1 != transact && $1 != store ]] || prefer_postgresql_18
+    if [[ $1 == transact || $1 == store ]]; then
+        prefer_postgresql_18
+        [[ " $* " != *" --mongodb "* ]] || provide_mongodb
+    fi
     if [[ $1 == clients ]]; then
         build_node_client
         need_node_etcd3

@@ -2,12 +2,15 @@
 import transact_rows
 from floors import at_least
 from transact_rows import CALLERS, Row
-from transact_stores import Load, Table
+from transact_tables import Load, Table
 
 # Each kind of write has its own table, so that no row's figure depends on the rows before it.
-READ, UPDATED = Table("reads", 48_000, 1000), Table("updates", 48_000, 1000)
+READ, UPDATED = (Table(name, 48_000, 1000, is_clustered=True) for name in ("reads", "updates"))
+BATCHED = Table("batches", 48_000, 1000)
 AGED = Table("aged", 48_000, 1000, versions=5, has_small_cache=True)
-BULK, CLEARED = (Table(name, 240_000, 100, is_bulk=True) for name in ("bulk", "cleared"))
+BULK = Table("bulk", 240_000, 100, is_bulk=True)
+DELETED, CLEARED = (Table(name, 240_000, 100, is_bulk=True, is_clustered=True)
+                    for name in ("deleted", "cleared"))
 
 ROWS = {row.name: row for row in (
     Row("ycsb-a", "Half reads, half updates (YCSB A)", Load(UPDATED, "ycsb-a", CALLERS)),
@@ -21,10 +24,12 @@ ROWS = {row.name: row for row in (
         Load(AGED, "ycsb-e-even", CALLERS), at_least(0.55, 2)),
     transact_rows.ROWS["ycsb-f"],
     Row("scan", "One long scan, in rows", Load(READ, "scan", 1), at_least(1.3, 2)),
-    Row("gets", "Batches of 100 gets, in rows", Load(READ, "gets", 4), at_least(1.2, 2)),
+    Row("gets", "Batches of 100 gets, in rows", Load(BATCHED, "gets", 4), at_least(1.2, 2)),
     Row("import", "Loading shuffled rows: `import` against `COPY`", Load(BULK, "import", 1),
         at_least(0.9, 2)),
     Row("delete", "Deleting and counting a span: `delete-span` against `DELETE`",
-        Load(BULK, "delete", 1), at_least(1.5, 2)),
+        Load(DELETED, "delete", 1), at_least(1.5, 2)),
     Row("clear", "Clearing a span: `clear` against `DELETE`", Load(CLEARED, "clear", 1),
         at_least(10, 100)))}
+# The rows of the published table.
+ALL = {**ROWS, **transact_rows.ROWS}

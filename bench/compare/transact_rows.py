@@ -7,7 +7,7 @@ import functools
 import os
 import statistics
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 import cluster
 import floors
@@ -15,13 +15,16 @@ import manual
 import measure
 import postgresql
 import slow_syncs
+import transact_mongodb
 import workloads
 from experiment import say
 from floors import Bounds, Figure, at_least, at_most
-from transact_stores import (COUNTERS, Figures, FlotillaServers, Load, PostgresqlServers, Programs,
-                             Store, Table)
+from transact_stores import COUNTERS, Figures, FlotillaServers, PostgresqlServers, Programs, Store
+from transact_tables import Load, Table
 
-LARGE, SMALL, SHOPS = Table("large", 48_000, 1000), Table("small", 48_000, 100), Table("shop", 60)
+LARGE = Table("large", 48_000, 1000, is_clustered=True)
+SMALL, SHOPS = Table("small", 48_000, 100), Table("shop", 60)
+PEERS = {"postgresql": "PostgreSQL", "mongodb": "MongoDB"}
 CALLERS, MANY_CALLERS, RIVALS = 32, 64, 16
 COSTS = {"conflicts_each": "Conflicts", **{name: name.capitalize() for name in COUNTERS},
          "server_cpu_us": "Servers' µs", "generator_cpu_us": "Client's µs"}
@@ -34,6 +37,11 @@ class Row:
     load: Load
     bounds: Bounds = Bounds()
     judged: str = "per_s"  # or "p50_ms"
+
+    @property
+    def suits_mongodb(self) -> bool:
+        """Debian's PyMongo has no asyncio, and MongoDB's smallest cache holds a whole table."""
+        return not (self.load.in_python or self.load.table.has_small_cache)
 
 
 ROWS = {row.name: row for row in (
@@ -75,16 +83,27 @@ class Result:
                             1 + self.median("flotilla", "conflicts_each"), at_most(2)),
                      Figure("hot-key-share", "… commits of the slowest caller, against the fastest",
                             self.median("flotilla", "slowest_share"), at_least(0.5))]
+        if "mongodb" in self.rounds:
+            made.append(self._against("mongodb", f"{row.name}-mongodb", "… against MongoDB",
+                                      Bounds()))
         if "previous" in self.rounds:
             made.append(self._against("previous", f"{row.name}-previous",
                                       "… against the previous build", Bounds()))
         return made
 
-    def cells(self) -> list[str]:
-        medians = [self.median(store, self.row.judged) for store in ("flotilla", "postgresql")]
-        shown = [manual.rate(value) if self.row.judged == "per_s" else f"{value:.1f} ms"
-                 for value in medians]
-        return [self.row.text, *shown, floors.shown(self.figures()[0].value)]
+    def _amount(self, store: str) -> str:
+        value = self.median(store, self.row.judged)
+        return manual.rate(value) if self.row.judged == "per_s" else f"{value:.1f} ms"
+
+    def cells(self, peers: Iterable[str] = ("postgresql",)) -> list[str]:
+        made = [self.row.text, self._amount("flotilla")]
+        for peer in peers:
+            if peer in self.rounds:
+                ratio = self._against(peer, "", "", Bounds())
+                made += [self._amount(peer), floors.shown(ratio.value)]
+            else:
+                made += ["–", "–"]
+        return made
 
     def costs(self) -> Iterator[list[str]]:
         for store, rounds in self.rounds.items():
@@ -93,10 +112,19 @@ class Result:
                      for name in COSTS)]
 
 
+def versions(results: Sequence[Result]) -> dict[str, str]:
+    """Of the peers that took part."""
+    found = {"postgresql": postgresql.version()}
+    if any("mongodb" in result.rounds for result in results):
+        found["mongodb"] = transact_mongodb.version()
+    return found
+
+
 def markdown(results: Sequence[Result]) -> str:
-    return floors.markdown_table(
-        ["Workload", "Flotilla", f"PostgreSQL {postgresql.version()}", "Ratio"],
-        (result.cells() for result in results))
+    peers, header = versions(results), ["Workload", "Flotilla"]
+    for peer, version in peers.items():
+        header += [f"{PEERS[peer]} {version}", f"Ratio to {PEERS[peer]}"]
+    return floors.markdown_table(header, (result.cells(peers) for result in results))
 
 
 @dataclasses.dataclass
@@ -124,6 +152,7 @@ class Run:
         return figures
 
     def _rounds(self, row: Row, stores: Sequence[Store]) -> Result:
+        stores = [store for store in stores if store.name != "mongodb" or row.suits_mongodb]
         result = Result(row, {store.name: [] for store in stores})
         for number in range(self.options.rounds):
             for store in stores[::-1 if number % 2 else 1]:
@@ -131,11 +160,14 @@ class Run:
                     functools.partial(self._attempt, store, row, number), self.options.attempts))
         return result
 
-    def _stores(self, data: str, tables: Sequence[Table]) -> Iterator[Store]:
+    def _stores(self, data: str, tables: Sequence[Table], with_mongodb: bool) -> Iterator[Store]:
         path = functools.partial(os.path.join, data)
-        programs = Programs(f"{cluster.ROOT}/clients", path("loads"))
+        programs = Programs(f"{cluster.ROOT}/clients", path("loads"), with_mongodb)
         yield Store("flotilla", FlotillaServers(path("flotilla"), cluster.BIN, tables), programs)
         yield Store("postgresql", PostgresqlServers(path("postgresql"), tables), programs)
+        if with_mongodb:
+            servers = transact_mongodb.MongodbServers(path("mongodb"), programs.go_program)
+            yield Store("mongodb", servers, programs)
         if self.options.previous_clients:
             programs = Programs(self.options.previous_clients, path("previous-loads"))
         if self.options.previous:
@@ -161,9 +193,10 @@ class Run:
     def _measure_together(self, rows: Sequence[Row], data: str) -> list[Result]:
         tables = list(dict.fromkeys(row.load.table.of_round(number) for row in rows
                                     for number in range(self.options.rounds)))
+        with_mongodb = self.options.mongodb and any(row.suits_mongodb for row in rows)
         with contextlib.ExitStack() as stack:
             stores = [stack.enter_context(self._running(store, tables))
-                      for store in self._stores(data, tables)]
+                      for store in self._stores(data, tables, with_mongodb)]
             results = [self._rounds(row, stores) for row in rows]
         return results
 
@@ -187,5 +220,5 @@ def report(results: Sequence[Result], json_path: str | None) -> int:
         for name in ("per_s", "p50_ms", "p99_ms", *COSTS) if name in rounds[0]}
         for result in results for store, rounds in result.rounds.items()}
     return floors.report([figure for result in results for figure in result.figures()],
-                         fields={"postgresql": postgresql.version(), "medians": medians},
+                         fields={**versions(results), "medians": medians},
                          json_path=json_path)

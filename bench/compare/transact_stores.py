@@ -19,10 +19,10 @@ import postgresql
 import systems
 import workloads
 from transact_bulk import Contents, write_shuffled
+from transact_mongodb import MongodbServers
+from transact_tables import PATIENCE_S, RANGES, Load, Table
 
-RANGES = 6  # of each table
 FILL_CALLERS = 4
-PATIENCE_S = 300
 SMALL_CACHE_MIB = 8
 LOADS = pathlib.Path(cluster.ROOT, "bench", "clients")
 COUNTERS = {"commands": "range_commands_proposed_total", "syncs": "storage_syncs_total",
@@ -32,43 +32,17 @@ COUNTERS = {"commands": "range_commands_proposed_total", "syncs": "storage_syncs
 Figures = dict[str, Any]
 
 
-@dataclasses.dataclass(frozen=True)
-class Table:
-    name: str
-    rows: int  # or shops
-    value_bytes: int = 0  # 0: it has shops
-    versions: int = 1  # of each row, once it is filled
-    has_small_cache: bool = False
-    is_bulk: bool = False  # only the work "import" fills it, and "delete" or "clear" empties it
-
-    def of_round(self, number: int) -> "Table":
-        """Bulk work gets a new table in each round, so that it meets no deleted rows."""
-        return dataclasses.replace(self, name=f"{self.name}{number}") if self.is_bulk else self
-
-    def cuts(self) -> list[str]:
-        return [f"{self.name}/{self.rows * number // RANGES:08}" for number in range(RANGES)]
-
-
-@dataclasses.dataclass(frozen=True)
-class Load:
-    table: Table
-    work: str  # of clients/transact/, or "import", "delete" or "clear"
-    callers: int
-    in_python: bool = False
-    warm_up_s: float = 0
-    seconds: float = 0
-
-
 class Programs:
     """The loads, over the libraries in one copy of clients/. `directory` gets what is built."""
 
-    def __init__(self, clients: str, directory: str) -> None:
+    def __init__(self, clients: str, directory: str, with_mongodb: bool = False) -> None:
         self.clients = clients
         self.go_program = os.path.join(directory, "transact")
         link = pathlib.Path(directory, "src", "example.org", "flotilla")
         link.parent.mkdir(parents=True)
         link.symlink_to(os.path.join(clients, "go"))
-        subprocess.run([f"{cluster.ROOT}/.dev/go.sh", "build", "-trimpath", "-o", self.go_program],
+        subprocess.run([f"{cluster.ROOT}/.dev/go.sh", "build", "-trimpath", "-o", self.go_program,
+                        *(["-tags=mongodb"] if with_mongodb else [])],
                        cwd=LOADS / "transact", env={**os.environ, "GOPATH": directory}, check=True)
 
     def run(self, system: str, addresses: str, load: Load) -> Figures:
@@ -171,7 +145,7 @@ class PostgresqlServers(postgresql.PostgresqlWithSlowSyncs):
 @dataclasses.dataclass
 class Store:
     name: str
-    servers: FlotillaServers | PostgresqlServers
+    servers: FlotillaServers | PostgresqlServers | MongodbServers
     programs: Programs
     written: collections.Counter[Table] = dataclasses.field(default_factory=collections.Counter)
     imported: set[Table] = dataclasses.field(default_factory=set)  # and not deleted since

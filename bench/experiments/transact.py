@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""How fast is `transact` in Go and Python, beside PostgreSQL?
+"""How fast is `transact` in Go and Python, beside PostgreSQL and MongoDB?
 
 Three nodes take turns with a primary and two standbys. Every sync takes 1 ms longer, and the data
 is verified. bench/compare/README.md has the method. Takes about four minutes, or one with
@@ -15,5 +15,4 @@ import transact_command  # noqa: E402
 import transact_rows  # noqa: E402
 
 if __name__ == "__main__":
-    transact_command.Command("transact", __doc__, transact_rows.ROWS, seconds=4, attempts=2,
-                             unpublished=["ycsb-f"]).run()  # it stands in the table of `store`
+    transact_command.Command("transact", __doc__, transact_rows.ROWS, seconds=4, attempts=2).run()

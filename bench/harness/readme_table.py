@@ -12,13 +12,14 @@ LINK = "docs/performance.md"
 # The mark of a section, the beginning of a row's title there, and the README's title for that row.
 CHOSEN = (
     ("compare headline", "The README's program", "The reservation above, on one hot key"),
-    ("compare headline", "Payments", "Payments between two counters, in 64 ranges"),
-    ("transact", "Read two keys", "Transactions that read and write keys in two ranges"),
+    ("store", "Half reads", "Half reads, half updates (YCSB A)"),
+    ("store", "Read two keys", "Transactions that read and write keys in two ranges"),
     ("store", "One long scan", "One long scan, in rows"),
 )
 NODES_MARK = "scale-out nodes"
-NODES_ROWS = ("Reservations", "Transfers")
-PEERS = ("PostgreSQL", "etcd")
+NODES_ROWS = ("Transfers",)
+PEERS = ("PostgreSQL", "MongoDB", "etcd")
+CHOSEN_PEERS = ("PostgreSQL", "MongoDB")  # etcd shows only in the worst row
 AMOUNT = re.compile(r"([\d,.]+)(/s| ms| µs)?")
 
 
@@ -44,9 +45,13 @@ class Comparison:
     peer: str  # with its version
     speed: float  # Flotilla's, as a multiple of the peer's
 
-    def cells(self, title: str) -> list[str]:
-        return [self.row.linked(title), self.row.cells["Flotilla"],
-                f"{self.peer}: {self.row.cells[self.peer]}", f"{float(f'{self.speed:.2g}'):g}×"]
+
+def cells_of(title: str, comparisons: list[Comparison]) -> list[str]:
+    """The comparisons are of one row."""
+    row = comparisons[0].row
+    return [row.linked(title), row.cells["Flotilla"],
+            "; ".join(f"{each.peer}: {row.cells[each.peer]}" for each in comparisons),
+            "; ".join(f"{float(f'{each.speed:.2g}'):g}×" for each in comparisons)]
 
 
 def rows_of(page: str) -> Iterator[Published]:
@@ -67,17 +72,16 @@ def rows_of(page: str) -> Iterator[Published]:
 
 
 def comparisons_of(row: Published) -> Iterator[Comparison]:
-    """A published ratio is to the first peer. It is the median of the rounds' ratios, and so is
-    better than the quotient of two rounded figures."""
+    """A published ratio names its peer, unless the table has only one. It is the median of the
+    rounds' ratios, and so is better than the quotient of two rounded figures."""
     ours = AMOUNT.match(row.cells.get("Flotilla", ""))
-    ratio = next((AMOUNT.match(cell) for heading, cell in row.cells.items()
-                  if heading.startswith("Ratio")), None)
     for peer, cell in row.cells.items():
         if ours and peer.startswith(PEERS) and (theirs := AMOUNT.match(cell)):
+            ratio = AMOUNT.match(row.cells.get(f"Ratio to {peer.split()[0]}",
+                                               row.cells.get("Ratio", "")))
             quotient = number(ratio) if ratio else number(ours) / number(theirs)
             is_rate = ours[2] == "/s" or "per s" in row.title
             yield Comparison(row, peer, quotient if is_rate else 1 / quotient)
-            ratio = None
 
 
 def number(amount: re.Match[str]) -> float:
@@ -103,9 +107,10 @@ def table(page: str) -> str:
     rows = list(rows_of(page))
     worst = min((comparison for row in rows for comparison in comparisons_of(row)),
                 key=lambda comparison: comparison.speed)
-    chosen = [(next(comparisons_of(find(rows, mark, beginning))), title)
+    chosen = [(title, [each for each in comparisons_of(find(rows, mark, beginning))
+                       if each.peer.startswith(CHOSEN_PEERS)])
               for mark, beginning, title in CHOSEN]
     return markdown_table(["Workload", "Flotilla", "Compared with", "Speed"], [
-        *(comparison.cells(title) for comparison, title in chosen if comparison != worst),
-        worst.cells(f"Our worst row. {worst.row.title}"),
+        *(cells_of(title, comparisons) for title, comparisons in chosen if comparisons != [worst]),
+        cells_of(f"Our worst row. {worst.row.title}", [worst]),
         *(gain_cells(find(rows, NODES_MARK, title)) for title in NODES_ROWS)])

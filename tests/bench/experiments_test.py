@@ -7,6 +7,7 @@ import io
 import json
 import pathlib
 import sys
+import tempfile
 import unittest
 from unittest import mock
 
@@ -20,6 +21,7 @@ import manual  # noqa: E402
 import measure  # noqa: E402
 import payment_floors  # noqa: E402
 import store_rows  # noqa: E402
+import transact_command  # noqa: E402
 import transact_rows  # noqa: E402
 from floors import Bounds, Figure, at_least, at_most, report  # noqa: E402
 from transact_bulk import Contents  # noqa: E402
@@ -118,11 +120,64 @@ class TransactFloors(unittest.TestCase):
         self.assertRaises(measure.Failed, turn, Contents(5, 8), Contents())
         self.assertRaises(measure.Failed, turn, Contents(5, 9), Contents(1, 2))
 
-    def test_the_manual_has_a_place_for_each_table_and_ycsb_f_once(self):
-        page = manual.PAGE.read_text()
-        for name in "store", "transact":
-            self.assertIn(f"<!-- {name} -->", page)
-        self.assertEqual(page.count(transact_rows.ROWS["ycsb-f"].text), 1)
+    def test_mongodb_has_no_floor(self):
+        result = self.result("order", "per_s", flotilla=[10], postgresql=[10], mongodb=[1000])
+        code, line = reported(result.figures())
+        self.assertEqual((code, line["order-mongodb"]), (0, 0.01))
+
+
+class StoreTable(unittest.TestCase):
+    COMMAND = transact_command.Command("store", "", store_rows.ROWS, 2, 1, store_rows.ALL)
+
+    def setUp(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in "PAGE", "README":
+            (folder / name).write_text(getattr(manual, name).read_text())
+            self.enterContext(mock.patch.object(manual, name, folder / name))
+        for name, value in {"postgresql.available": True, "postgresql.version": "18.1",
+                            "transact_mongodb.program": "mongod", "transact_mongodb.version": "8.1",
+                            "manual.is_production_build": True, "cluster.need_binary": None,
+                            "systems.disk_directory": str(folder)}.items():
+            self.enterContext(mock.patch(name, return_value=value))
+        self.said = self.enterContext(contextlib.redirect_stderr(io.StringIO()))
+
+    @staticmethod
+    def measured(rows, _):
+        def rounds(per_s):
+            return [{"per_s": per_s, "p50_ms": 1000 / per_s, "conflicts_each": 0,
+                     "slowest_share": 1}]
+        return [transact_rows.Result(row, {
+            "flotilla": rounds(100), "postgresql": rounds(50),
+            **({"mongodb": rounds(8000 if row.name == "import" else 25)} if row.suits_mongodb
+               else {})}) for row in rows]
+
+    def test_one_command_publishes_each_row_once_and_the_readme_repeats_a_loss(self):
+        with (mock.patch("transact_rows.Run.measure", side_effect=self.measured),
+              mock.patch("sys.argv", ["store", "--all", "--mongodb", "--publish"]),
+              contextlib.redirect_stdout(io.StringIO())):
+            transact_command.main(self.COMMAND)
+        page, readme = manual.PAGE.read_text(), manual.README.read_text()
+        self.assertNotIn("## Results", page)
+        for row in *store_rows.ROWS.values(), *transact_rows.ROWS.values():
+            self.assertEqual(page.count(f"| {row.text} |"), 1, row.name)
+        self.assertIn("| One long scan, in rows | 100/s | 50/s | 2.00 | 25/s | 4.00 |", page)
+        self.assertIn("| The same from Python | 100/s | 50/s | 2.00 | – | – |", page)
+        self.assertIn("| PostgreSQL 18.1: 50/s; MongoDB 8.1: 25/s | 2×; 4× |", readme)
+        self.assertRegex(readme, r"Our worst row. Loading.*\| MongoDB 8.1: 8,000/s \| 0.01× ")
+
+    def test_a_part_of_the_table_is_not_published(self):
+        for words in "--all", "--mongodb", "--mongodb --rows scan":
+            with self.assertRaises(SystemExit):
+                transact_command.parse_options(self.COMMAND, [*words.split(), "--publish"])
+        self.assertEqual(self.said.getvalue().count("so it needs --all and --mongodb"), 3)
+
+    def test_mongodb_is_needed_only_when_it_is_asked_for(self):
+        with mock.patch("transact_mongodb.program", return_value=None):
+            self.assertEqual(transact_command.parse_options(self.COMMAND, []).rows,
+                             list(store_rows.ROWS))
+            self.assertRaises(SystemExit, transact_command.parse_options, self.COMMAND,
+                              ["--mongodb"])
+        self.assertIn("set MONGODB_BIN", self.said.getvalue())
 
 
 if __name__ == "__main__":

@@ -1,8 +1,9 @@
-// The Go loads of `./dev bench transact` and `store`. One loop gives both systems the same work.
+// The Go loads of `./dev bench transact` and `store`. One loop gives all systems the same work.
 //
-//	transact -system flotilla|postgresql -addresses LIST -table NAME -rows N -work NAME [FLAG...]
+//	transact -system NAME -addresses LIST -table NAME -rows N -work NAME [FLAG...]
 //
-// The works are those of works.go, and "fill", "overwrite" and "sum". Each prints a line of JSON.
+// The works are those of works.go, and "fill", "overwrite", "import", "sum" and MongoDB's
+// "command". Each prints a line of JSON.
 package main
 
 import (
@@ -23,19 +24,26 @@ import (
 )
 
 var (
-	system    = flag.String("system", "flotilla", "flotilla or postgresql")
+	system    = flag.String("system", "flotilla", "flotilla, postgresql or mongodb")
 	addresses = flag.String("addresses", "", "with commas")
-	table     = flag.String("table", "", "of PostgreSQL, and the prefix of the keys")
+	table     = flag.String("table", "", "of a peer, and the prefix of the keys")
 	rows      = flag.Int("rows", 0, "of the table; for the table of orders, its shops")
 	ranges    = flag.Int("ranges", 1, "that divide those rows evenly")
 	rowBytes  = flag.Int("bytes", 0, "of a value; 0: the table is that of orders")
 	work      = flag.String("work", "", "see above")
+	file      = flag.String("file", "", "for the work `import`: CSV with a header")
 	callers   = flag.Int("callers", 1, "each has one operation at a time")
 	warmUp    = flag.Float64("warm-up", 1, "seconds before the measurement")
 	seconds   = flag.Float64("seconds", 1, "of the measurement")
 )
 
 var ctx = context.Background()
+
+// mongodb.go sets these, if it is built.
+var (
+	openMongodb    func(address string) store
+	commandMongodb func(address string) map[string]any
+)
 
 type row struct {
 	key   string
@@ -52,6 +60,11 @@ type store interface {
 	overwrite(rows []row)
 	scan(start, end string, limit int, visit func(row))
 	transact(function func(transaction) error)
+}
+
+// A swapper is a store that changes one key faster by a conditional write than by a transaction.
+type swapper interface {
+	swap(old row, value []byte) bool // false if the row has changed
 }
 
 // A transaction sends its writes with its commit.
@@ -82,7 +95,7 @@ func processorUs() float64 {
 	return float64(used.Utime.Nano()+used.Stime.Nano()) / 1e3
 }
 
-// Flotilla's callers share a client, and PostgreSQL's have a connection each.
+// Flotilla's callers share a client, and those of a peer have a connection each.
 func connect() []*caller {
 	all := make([]*caller, *callers)
 	for i := range all {
@@ -91,6 +104,8 @@ func connect() []*caller {
 		switch {
 		case *system == "postgresql":
 			all[i].store = openPostgresql(*addresses)
+		case *system == "mongodb":
+			all[i].store = openMongodb(*addresses)
 		case i == 0:
 			all[i].store = openFlotilla(strings.Split(*addresses, ","))
 		default:
@@ -181,12 +196,21 @@ func (c *caller) sum() map[string]any {
 func main() {
 	flag.Parse()
 	debug.SetGCPercent(400) // a real program has a larger heap, and so collects less often
+	if (*system == "mongodb" || *work == "command") && openMongodb == nil {
+		log.Fatal("this program lacks MongoDB's driver; build it with -tags mongodb")
+	}
+	if *work == "command" {
+		check(json.NewEncoder(os.Stdout).Encode(commandMongodb(*addresses)))
+		return
+	}
 	figures := map[string]any{}
 	switch all := connect(); *work {
 	case "fill":
 		inParallel(all, func(index int, c *caller) { c.fillShare(index) })
 	case "overwrite":
 		inParallel(all, func(index int, c *caller) { c.overwriteShare(index) })
+	case "import":
+		importFile(all)
 	case "sum":
 		figures = all[0].sum()
 	default:

@@ -2,10 +2,14 @@ package main
 
 import (
 	"encoding/binary"
+	"encoding/csv"
 	"fmt"
+	"io"
 	"log"
 	"math/rand"
+	"os"
 	"sort"
+	"time"
 )
 
 // The shape of an order is that of bench/orders.h.
@@ -20,8 +24,9 @@ const (
 )
 
 const (
-	countBytes = 8   // at the start of a value
-	fillBatch  = 200 // rows
+	countBytes  = 8   // at the start of a value
+	fillBatch   = 200 // rows, as is the next
+	importBatch = 1000
 )
 
 // Values are cut from these random bytes, so they do not compress.
@@ -92,6 +97,59 @@ func (c *caller) overwriteShare(index int) {
 	}
 }
 
+// importFile stands in for a store's own command. It reads while the callers write.
+func importFile(all []*caller) {
+	opened, err := os.Open(*file)
+	check(err)
+	records := csv.NewReader(opened)
+	_, err = records.Read() // the header
+	check(err)
+	batches := make(chan []row, len(all))
+	go func() {
+		defer close(batches)
+		var batch []row
+		for record, err := records.Read(); err != io.EOF; record, err = records.Read() {
+			check(err)
+			if len(batch) == importBatch {
+				batches <- batch
+				batch = nil
+			}
+			batch = append(batch, row{record[0], []byte(record[1])})
+		}
+		batches <- batch
+	}()
+	inParallel(all, func(_ int, c *caller) {
+		for batch := range batches {
+			c.fill(batch)
+		}
+	})
+}
+
+// backOff follows a conflict in a store that does not queue the losers. They would otherwise take
+// the winner's processor. Of steps from 0 to 40 ms, this one gave MongoDB's hot key the best rate.
+func backOff(runs int) {
+	const step = 10 * time.Millisecond
+	time.Sleep(time.Duration(rand.Int63n(int64(runs) * int64(step))))
+}
+
+// changeOne reads a row and writes it, atomically.
+func (c *caller) changeOne(key string) {
+	conditional, canSwap := c.store.(swapper)
+	if !canSwap {
+		c.change([]string{key}, nil, nil)
+		return
+	}
+	for runs := 1; ; runs++ {
+		old := c.get(key)
+		if conditional.swap(row{key, old}, c.value(countOf(old)+1, len(old))) {
+			c.reruns += runs - 1
+			c.rows++
+			return
+		}
+		backOff(runs)
+	}
+}
+
 // change is one transaction. It reads the rows `updated`, then those of `consulted`, and writes.
 func (c *caller) change(updated, consulted []string, inserted []row) {
 	sort.Strings(updated)
@@ -117,9 +175,9 @@ func (c *caller) change(updated, consulted []string, inserted []row) {
 	c.rows += len(updated) + len(inserted)
 }
 
-func oneKey(c *caller) { c.change([]string{key(c.random.Intn(*rows))}, nil, nil) }
+func oneKey(c *caller) { c.changeOne(key(c.random.Intn(*rows))) }
 
-func hotKey(c *caller) { c.change([]string{key(0)}, nil, nil) }
+func hotKey(c *caller) { c.changeOne(key(0)) }
 
 func twoRanges(c *caller) {
 	size := *rows / *ranges

@@ -66,7 +66,7 @@ func checkValue(value []byte) {
 
 func readHot(c *caller) { checkValue(c.get(key(c.hotRow()))) }
 
-func modifyHot(c *caller) { c.change([]string{key(c.hotRow())}, nil, nil) }
+func modifyHot(c *caller) { c.changeOne(key(c.hotRow())) }
 
 func readRecent(c *caller) {
 	rank := c.rank()
