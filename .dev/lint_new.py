@@ -18,7 +18,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 RELEASE = "747247ff"
-LINTED = "96a95b1fc"  # continuous integration has found this commit clean
+LINTED = "24bd5750d"  # continuous integration has found this commit clean
 FLAKE8 = ["/usr/bin/python3", "-m", "flake8", "--max-line-length=100"]
 MYPY = ["/usr/bin/python3", "-m", "mypy", "--strict", "--allow-untyped-calls",
         "--follow-imports=silent"]

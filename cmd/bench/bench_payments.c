@@ -34,9 +34,9 @@ static const struct config_option payments_option_table[] = {
            "pending: a pending transfer and its posting; chosen: a transfer whose amounts the "
            "ledger chooses"),
     OPTION("identity", CONFIG_CHOICE, identity, "scoped-key", IDENTITIES, 0, 0,
-           "what makes a retry count once: an idempotency key with a fingerprint, with or without "
-           "a scope, or a request id. The scope is the payer or the reservation; holds take none. "
-           "A transfer has only its id"),
+           "what makes a retry count once: an idempotency key, with or without a scope, or a "
+           "request id. The scope is the payer or the reservation; holds take none. The key has a "
+           "fingerprint, except that of a reservation. A transfer has only its id"),
     OPTION("accounts", CONFIG_U64, accounts, "100000", "", PAYMENTS_ACCOUNTS_MIN,
            PAYMENTS_LEDGER_ACCOUNTS_MAX, "number of accounts; over a million only in a ledger"),
     OPTION("batch", CONFIG_U64, batch, "1", "", 1, PAYMENTS_BATCH_MAX,
