@@ -8,7 +8,8 @@ image:
 clusterDomain: cluster.local
 
 # `helm install` creates a cluster, unless the namespace has had one that was not uninstalled, or
-# has its volumes.
+# has its volumes. The first is told by the guard, which a new Kubernetes cluster lacks. So if a
+# controller or a pipeline installs for you, turn this off after the first install.
 init:
   enabled: true
 
