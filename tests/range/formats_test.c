@@ -150,10 +150,11 @@ Test(range_formats, replies) {
                                  REPLY("\10\1t"),
                                  REPLY("\11\1t")};
     const struct slice rows[] = {REPLY("\0\1\2\0\5\1v"), REPLY("\0\1\1\0\7"),
-                                 REPLY("\0\2\1\1r\1\1k\5\1v\7"), REPLY("\0\2\0\1\1k\0\1v")};
+                                 REPLY("\0\2\1\1r\1\1k\5\1v\7"), REPLY("\0\2\0\1\1k\0\1v"),
+                                 REPLY("\0\2\2\0")};
     const struct slice bad[] = {REPLY("\0\77"),
                                 REPLY("\77"),
-                                REPLY("\0\2\2\0"),
+                                REPLY("\0\2\4\0"),
                                 REPLY("\0\2\1\0\0"),
                                 REPLY("\0\6D\3\4\1\1\7\10"),
                                 REPLY("\0\11\2\5\0\0"),
