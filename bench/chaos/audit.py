@@ -149,7 +149,7 @@ def entries(world: World, where: str, statements: books.Statements) -> None:
 
 
 def counted_entries(lines: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """As a consumer counts them, by docs/backup/feeds.md. No row may come twice as a new `entry`."""
+    """As a consumer counts them (docs/backup/feeds.md). No row may come twice as a new `entry`."""
     changes = {(line.get("key") or line["key_hex"], int(line["version"])): line
                for line in lines if "version" in line}
     counted: dict[str, list[dict[str, Any]]] = collections.defaultdict(list)

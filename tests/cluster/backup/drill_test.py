@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""The recovery drill of docs/backup/README.md runs as it is written, on another port, and each command
-prints what its comment says."""
+"""The recovery drill of docs/backup/README.md runs as it is written, on another port, and each
+command prints what its comment says."""
 
 # Takes about 5 s.
 

@@ -83,7 +83,8 @@ class ByKeyAndName(unittest.TestCase):
                          [address] * 2)
         self.assertIn("range_turns_total", self.admin("metrics", "--node", "db3"))
         self.admin("activity", "--server", "db3")
-        self.assertRegex(self.admin("status", "--node", "db3"), r"(?s)^node db3 at .*  node db1 at ")
+        self.assertRegex(self.admin("status", "--node", "db3"),
+                         r"(?s)^node db3 at .*  node db1 at ")
         for words in (["status", "--node"], ["metrics", "--node"], ["activity", "--server"]):
             self.assertIn("no such node", self.admin(*words, "db9", code=2))
 

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Two incidents in a real browser, each in at most three clicks, and the pages of data.
 
-With --screenshots DIRECTORY, it writes a picture of each page, wide and narrow. docs/console/README.md
-shows a few of them."""
+With --screenshots DIRECTORY, it writes a picture of each page, wide and narrow.
+docs/console/README.md shows a few of them."""
 
 # Takes about 40 s.
 # Only in CI: it needs Chromium.
