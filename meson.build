@@ -1,5 +1,5 @@
 project('flotilla', 'c',
-  version: '0.7.0',
+  version: '0.8.0',
   meson_version: '>=1.0.0',
   default_options: ['c_std=gnu11', 'warning_level=2', 'werror=true', 'buildtype=debugoptimized',
                     'b_ndebug=false', 'default_library=static'])
